@@ -8,6 +8,7 @@
 
 use crate::batch::{Batch, MakeRunner, Overrides};
 use crate::capsule::capsule;
+use crate::failure::failure;
 use crate::group::Group;
 use crate::run::{How, run};
 use crate::seeds::SeedRange;
@@ -84,7 +85,7 @@ impl<'a> Trial<'a> {
     ///
     /// Panics if [`SEEDS`] is not a number, the scenario cannot be read, the system refuses it, a run does not hold, or
     /// two runs of one seed differ. The last line of the message is a command that runs the failure again. It uses the
-    /// capsule if a property was violated and the capsule could be written.
+    /// capsule if one could be written.
     #[track_caller]
     pub fn assert_holds(&self) -> Summary {
         let text = text(self.scenario).unwrap_or_else(|error| panic!("{}: {error}", self.scenario));
@@ -135,8 +136,8 @@ impl<'a> Trial<'a> {
         for what in summary.never_met() {
             say(&mut story, format_args!("  in no run: {what}"));
         }
-        let stalled = summary.missed.as_deref().filter(|verdict| verdict.stalled.is_some());
-        let failure = summary.violation.as_deref().or(stalled).filter(|_| summary.difference.is_none());
+        let failure =
+            summary.violation.as_ref().or(summary.missed.as_ref()).filter(|_| summary.difference.is_none());
         if let Some(capsule) = failure.and_then(|verdict| self.keep(batch, verdict.seed)) {
             say(&mut story, format_args!("replay {} replay {}", self.command, capsule.display()));
             return story;
@@ -172,7 +173,7 @@ impl Trial<'_> {
         let plan = batch.plan(seed);
         let verdict = (batch.runner)().run(plan.clone(), &settings).ok()?;
         let name = Group::of(self.scenario, &verdict)?.file_name(batch.scenario.name());
-        let text = capsule(batch, &plan, &verdict, verdict.failures().next()?, None);
+        let text = capsule(batch, &plan, &verdict, failure(&verdict)?.as_ref(), None);
         let file = Path::new(self.capsules).join(name);
         fs::create_dir_all(self.capsules).and_then(|()| whole::write(&file, text)).ok()?;
         Some(file)

@@ -8,7 +8,7 @@ use crate::shrink::Shrunk;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_sim::ladder::encode;
-use whitewater_sim::plan::Plan;
+use whitewater_sim::plan::{Expect, Plan};
 use whitewater_sim::run::Settings;
 use whitewater_sim::scenario::Scenario;
 use whitewater_sim::scenario::found::{Found, ShrunkFrom};
@@ -26,7 +26,21 @@ pub fn capsule(
     schema: Option<&str>,
 ) -> String {
     let found = found(verdict, finding);
+    if found.is_unmet_expectation() {
+        return with_schema(
+            Scenario::written(&single_run(plan), Some(&found), batch.scenario.about()),
+            schema,
+        );
+    }
     pointed(batch.scenario.resolved(plan, Some(&found)), schema)
+}
+
+/// The plan with a fixed seed, without the expectations that apply to many seeds together.
+pub(crate) fn single_run(plan: &Plan) -> Plan {
+    let is_pooled =
+        |expect: &Expect| plan.free && matches!(expect, Expect::Sometimes(_) | Expect::Measured { .. });
+    let expect = plan.expect.iter().filter(|expect| !is_pooled(expect)).cloned().collect();
+    Plan { expect, free: false, drawn: Vec::new(), ..plan.clone() }
 }
 
 /// Returns the text of a capsule for a plan that was shrunk from another run. It runs the plan once more for that.

@@ -5,12 +5,14 @@
 //! smallest of them.
 
 use crate::capsule::facts;
+use crate::failure::{fact_prefix, failure, unmet_expectation};
 use crate::shrink::Size;
-use crate::trail::trail;
+use crate::trail::{EXPECTATION, of_expectation, trail};
 use crate::why::Story;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
 use whitewater_sim::chance::mix;
+use whitewater_sim::expectations::SETTLES;
 use whitewater_sim::verdict::Verdict;
 
 /// The largest number of groups that are kept for a scenario. If there are more, the last ones in the order of their
@@ -76,21 +78,40 @@ impl Group {
     /// `None` if the run found nothing.
     #[must_use]
     pub fn of(file: &str, verdict: &Verdict) -> Option<Self> {
-        let finding = verdict.failures().next()?;
+        let finding = failure(verdict)?;
+        let trail = match unmet_expectation(verdict) {
+            Some(unmet) => of_expectation(&unmet.what),
+            None => trail(&verdict.trace, &finding),
+        };
         Some(Self {
             scenario: file.to_owned(),
             system: verdict.system.clone(),
             bug: verdict.bug.clone(),
             property: finding.property,
-            trail: trail(&verdict.trace, finding),
+            trail,
             runs: 1,
             seed: verdict.seed,
             step: finding.at.step,
-            facts: facts(finding),
+            facts: facts(&finding),
             capsule: None,
             shrunk: None,
             story: Story::default(),
         })
+    }
+
+    /// Returns true if these runs failed only because of an unmet expectation.
+    #[must_use]
+    pub fn is_unmet_expectation(&self) -> bool {
+        self.trail.first() == Some(&EXPECTATION)
+    }
+
+    /// Returns true if this group shows that the expectation with this text was not met.
+    #[must_use]
+    pub fn covers(&self, expectation: &str) -> bool {
+        match self.is_unmet_expectation() {
+            true => self.facts.iter().any(|fact| fact.starts_with(&fact_prefix(expectation))),
+            false => self.property == Property::Progress && expectation == SETTLES,
+        }
     }
 
     /// The size of the smallest run, for comparison.

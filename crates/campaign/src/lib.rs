@@ -10,7 +10,7 @@
 //! | Run a campaign that can go on without an end, and write capsules | [`fuzz`], [`turns`] |
 //! | Try every schedule of a small cluster | [`mod@explore`] |
 //! | Divide seeds among machines | [`shard`] |
-//! | Write a failing run to a file | [`capsule`] |
+//! | Write a failing run to a file | [`capsule`], [`failure`] |
 //! | Run a plan twice and compare | [`twice`] |
 //! | Summarise many verdicts | [`summary`] |
 //! | Replay a capsule and compare | [`replay`] |
@@ -34,6 +34,7 @@ pub mod batch;
 pub mod capsule;
 pub mod debug;
 pub mod explore;
+pub mod failure;
 pub mod film;
 pub mod fit;
 pub mod fuzz;

@@ -4,6 +4,7 @@
 //! digest after every step that the ladder of the capsule contains. The caller decides what a difference means.
 
 use crate::batch::Batch;
+use crate::failure::counterpart;
 use crate::why::{Story, filmed};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Class;
@@ -65,7 +66,7 @@ fn run(
     let same_digest = verdict.digest == found.digest;
     // Steps are counted from 1. A finding before the first step is recorded as step 1.
     let step = |finding: &Finding| u64::from(finding.at.step.max(1));
-    let same_finding = verdict.found_of(found.property).is_some_and(|finding| step(finding) == found.step);
+    let same_finding = counterpart(&verdict, found).is_some_and(|finding| step(&finding) == found.step);
     let parting = ladder.and_then(|ladder| ladder.parting(&verdict.ladder, same_digest));
     Ok(Replay { verdict, same_finding, same_digest, ended_early: stop_early, parting, story })
 }

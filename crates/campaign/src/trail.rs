@@ -31,6 +31,19 @@ const WORDS: [(What, &str); 12] = [
 const BEGINNINGS: [&str; 6] =
     ["append_entries", "install_snapshot", "election_timeout", "interval", "request", "start"];
 
+/// The first word of the trail of an unmet expectation.
+pub(crate) const EXPECTATION: &str = "expectation";
+
+/// The kinds of expectation that get a capsule each, as scenario files name them. All others share one.
+const EXPECTATIONS: [&str; 6] =
+    ["violates", "leader_within", "committed_at_least", "finally", "sometimes", "never"];
+
+/// The trail of the unmet expectation with this text.
+pub(crate) fn of_expectation(text: &str) -> Vec<&'static str> {
+    let kind = EXPECTATIONS.into_iter().find(|kind| text.starts_with(&kind.replace('_', " ")));
+    [EXPECTATION].into_iter().chain(kind).collect()
+}
+
 /// The trail of a finding, latest first. It is empty for properties that are not about a single step, such as the
 /// answers that clients get or missing progress.
 #[must_use]
@@ -58,7 +71,12 @@ fn trail_of_step(trace: &[Record], step: u32) -> Vec<&'static str> {
 /// Returns this text as a word of a trail, if it is one.
 #[must_use]
 pub fn known(text: &str) -> Option<&'static str> {
-    WORDS.into_iter().map(|(_, word)| word).find(|word| *word == text)
+    WORDS
+        .into_iter()
+        .map(|(_, word)| word)
+        .chain([EXPECTATION])
+        .chain(EXPECTATIONS)
+        .find(|word| *word == text)
 }
 
 /// The word for the event that begins a step. `None` for events that do not begin a step.

@@ -106,7 +106,7 @@ pub(crate) fn fuzz(
 
 /// Explains the capsule of each group of failures.
 fn tell_why(groups: &mut [Group], program: &str, systems: &[Listed], stop: &AtomicBool) {
-    for group in groups {
+    for group in groups.iter_mut().filter(|group| !group.is_unmet_expectation()) {
         let capsule = group.capsule.as_ref().filter(|_| !stop.load(Ordering::Relaxed));
         let told = capsule.and_then(|capsule| story_of(capsule.as_ref(), program, systems));
         let Some((verdict, story)) = told else { continue };

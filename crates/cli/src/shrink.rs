@@ -49,6 +49,13 @@ fn try_shrink(
     stop: &AtomicBool,
 ) -> Result<Exit, Exit> {
     let capsule = Capsule::read(&shrink.capsule, program, systems)?;
+    if capsule.is_unmet_expectation {
+        say(format_args!("error: {}: an unmet expectation cannot be shrunk", capsule.file()));
+        say(
+            "help: the expectation was written for this scenario, and a correct Raft could miss it in a smaller one",
+        );
+        return Err(Exit::Usage);
+    }
     if !capsule.is_as_it_says {
         let file = capsule.file();
         say(format_args!(
@@ -87,7 +94,8 @@ pub(crate) fn shrink_all(
     threads: usize,
     stop: &AtomicBool,
 ) -> Option<String> {
-    let mut kinds: Vec<&mut Group> = groups.iter_mut().filter(|group| group.capsule.is_some()).collect();
+    let mut kinds: Vec<&mut Group> =
+        groups.iter_mut().filter(|group| group.capsule.is_some() && !group.is_unmet_expectation()).collect();
     // Outcomes matter most, so they are shrunk last: what a group leaves of its share of the budget goes to those after
     // it.
     kinds.sort_by_key(|group| group.property.class() == Class::Early);
@@ -124,6 +132,7 @@ struct Capsule<'a> {
     runner: MakeRunner,
     /// Whether a replay is identical to the recorded run.
     is_as_it_says: bool,
+    is_unmet_expectation: bool,
     /// The original run, if the capsule was already shrunk.
     from: Option<ShrunkFrom>,
     schema: Option<String>,
@@ -138,8 +147,9 @@ impl<'a> Capsule<'a> {
         let (runner, is_as_it_says) = (batch.runner, again.is_ok_and(|again| again.is_same()));
         let plan = capsule.loaded.scenario.plan(capsule.seed);
         let schema = capsule.loaded.scenario.schema().map(str::to_owned);
+        let is_unmet_expectation = capsule.found.is_unmet_expectation();
         let Found { property, step, shrunk_from: from, .. } = capsule.found;
-        Ok(Self { path, plan, property, step, runner, is_as_it_says, from, schema })
+        Ok(Self { path, plan, property, step, runner, is_as_it_says, is_unmet_expectation, from, schema })
     }
 
     fn file(&self) -> String {

@@ -3,7 +3,7 @@
 //! The text shows groups and no traces. Each group ends with a command that replays its smallest run.
 
 use crate::failure::{nondeterminism, unmet_over_seeds};
-use crate::headline::{replay, section, title};
+use crate::headline::{UNMET, group_title, replay, section, title};
 use crate::line::Columns;
 use crate::measures;
 use crate::page::{Page, Style, listed};
@@ -14,7 +14,6 @@ use crate::words::{counted, grouped};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::summary::{Found, Standing, Summary};
 use whitewater_check::property::Property;
-use whitewater_sim::expectations::SETTLES;
 
 /// An earlier failure that was replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,7 +79,7 @@ pub fn entry(subject: &Subject, summary: &Summary, groups: &[Group], columns: Co
     let own = || groups.iter().filter(|group| group.scenario == subject.file);
     own().for_each(|group| _ = page.append(kind(subject, summary, group)));
     // If there is a group for this failure, the group says more about it.
-    let is_told = |what: &str| what == SETTLES && own().any(|group| group.property == Property::Progress);
+    let is_told = |what: &str| own().any(|group| group.covers(what));
     for (what, found) in summary.missed_by.iter().filter(|(what, _)| !is_told(what)) {
         page.append(missed(subject, summary, what, *found));
     }
@@ -100,11 +99,15 @@ fn failing_seeds(summary: &Summary) -> impl Iterator<Item = String> {
 fn kind(subject: &Subject, summary: &Summary, group: &Group) -> Page {
     let Group { property, trail, runs, seed, step, facts, capsule, shrunk, story, .. } = group;
     let mut page = Page::new();
-    page.plain("  ").add(Style::Bad, "x ").add(Style::Strong, title(*property));
+    page.plain("  ").add(Style::Bad, "x ").add(Style::Strong, group_title(group));
     page.plain(format!("   {}   seed {seed}  step {}", rate(*runs, summary), grouped(*step)));
-    page.append(section(*property)).end_line();
+    let is_violation = !group.is_unmet_expectation();
+    if is_violation {
+        page.append(section(*property));
+    }
+    page.end_line();
     facts.iter().for_each(|fact| _ = page.plain(format!("      {fact}")).end_line());
-    page.append(listed("    trail  ", trail.iter().map(|word| (*word).to_owned())));
+    page.append(listed("    trail  ", trail.iter().filter(|_| is_violation).map(|word| (*word).to_owned())));
     page.append(lines(story));
     shrunk.iter().for_each(|shrunk| _ = page.append(smaller(shrunk, *property)));
     let again = |capsule: &String| format!("{} replay {}", subject.asked.program, quoted(capsule));
@@ -115,7 +118,7 @@ fn kind(subject: &Subject, summary: &Summary, group: &Group) -> Page {
 /// An expectation that some runs did not meet, with the lowest seed.
 fn missed(subject: &Subject, summary: &Summary, what: &str, found: Found) -> Page {
     let mut page = Page::new();
-    page.plain("  ").add(Style::Bad, "x ").add(Style::Strong, "not as expected");
+    page.plain("  ").add(Style::Bad, "x ").add(Style::Strong, UNMET);
     page.plain(format!("   {}   seed {}", rate(found.runs, summary), found.seed)).end_line();
     page.plain(format!("      expected {what}")).end_line();
     page.append(replay(&subject.repeat(found.seed, "--trace short")));

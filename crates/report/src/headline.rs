@@ -2,6 +2,7 @@
 
 use crate::page::{Flow, Page, Style};
 use crate::words::grouped;
+use whitewater_campaign::group::Group;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_sim::expectations::span;
@@ -22,6 +23,14 @@ pub(crate) fn title(property: Property) -> &'static str {
         true => "the system panicked",
         false => property.title(),
     }
+}
+
+/// The title of an unmet expectation.
+pub(crate) const UNMET: &str = "not as expected";
+
+/// The title of a group of failures.
+pub(crate) fn group_title(group: &Group) -> &'static str {
+    if group.is_unmet_expectation() { UNMET } else { title(group.property) }
 }
 
 pub(crate) fn fact_line(fact: &Fact) -> Page {

@@ -4,7 +4,7 @@
 //! A campaign groups violations by their causal trails. Without these groups, there is one item for each violated
 //! property.
 
-use crate::headline::title;
+use crate::headline::{UNMET, group_title, title};
 use crate::subject::Subject;
 use crate::words::{counted, grouped};
 use whitewater_campaign::group::Group;
@@ -86,9 +86,8 @@ pub(crate) fn kinds(subject: &Subject, summary: &Summary, groups: &[Group]) -> V
         true => kinds.extend(summary.violation.iter().flat_map(|verdict| of.violations(verdict))),
         false => kinds.extend(grouped),
     }
-    let stalls = groups.iter().filter(own).any(|group| group.property == Property::Progress);
-    let missed =
-        summary.missed.iter().filter(|verdict| !stalls || verdict.unmet_but_stall().next().is_some());
+    let is_covered = |what: &str| groups.iter().filter(own).any(|group| group.covers(what));
+    let missed = summary.missed.iter().filter(|verdict| !verdict.unmet().all(|one| is_covered(&one.what)));
     kinds.extend(missed.map(|verdict| of.missed(verdict)));
     kinds.extend(summary.never_met().map(|what| of.all(what.to_owned(), "no run saw it".to_owned())));
     let bounds = summary.bounded().filter(|(_, bound)| !bound.held);
@@ -113,7 +112,7 @@ impl Of<'_> {
         let repeat = || self.subject.again(group.seed);
         Kind {
             sort: if group.property == Property::Progress { Sort::Unmet } else { Sort::Violated },
-            title: title(group.property).to_owned(),
+            title: group_title(group).to_owned(),
             trail: group.trail.join(", "),
             rate: self.rate(group.runs),
             shown_by: seed_and_step(group.seed, group.step),
@@ -154,7 +153,7 @@ impl Of<'_> {
 
     fn missed(&self, verdict: &Verdict) -> Kind {
         Kind {
-            title: "not as expected".to_owned(),
+            title: UNMET.to_owned(),
             facts: verdict
                 .unmet()
                 .map(|one| format!("expected {}, measured {}", one.what, one.measured))

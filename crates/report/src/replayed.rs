@@ -9,6 +9,8 @@ use crate::tagged::{Tagged, Titled, document, json_line};
 use crate::trace::line_at;
 use crate::words::{counted, grouped, printable};
 use serde::Serialize;
+use std::borrow::Cow;
+use whitewater_campaign::failure::counterpart;
 use whitewater_campaign::replay::Replay;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::finding::Finding;
@@ -73,7 +75,8 @@ impl Replayed<'_> {
     pub fn page(&self) -> Page {
         let mut page = Page::new();
         let Found { property, step, digest: recorded, version, .. } = self.found;
-        let finding = format!("{property} at step {}", grouped(*step));
+        let what = if self.found.is_unmet_expectation() { "unmet expectation" } else { property.title() };
+        let finding = format!("{what} at step {}", grouped(*step));
         let writer = version
             .as_deref()
             .map_or("another version".to_owned(), |version| format!("whitewater {version}"));
@@ -113,15 +116,15 @@ impl Replayed<'_> {
     }
 
     /// The finding to compare with the capsule: the one about the same property, or else the first.
-    fn finding(&self) -> Option<&Finding> {
+    fn finding(&self) -> Option<Cow<'_, Finding>> {
         let verdict = &self.replay.verdict;
-        verdict.found_of(self.found.property).or_else(|| verdict.failures().next())
+        counterpart(verdict, self.found).or_else(|| verdict.failures().next().map(Cow::Borrowed))
     }
 
     fn finding_now(&self) -> String {
         let steps = || format!("nothing violated in {}", counted(self.replay.verdict.steps, "step"));
         let told = |finding: &Finding| format!("{} at step {}", finding.property, grouped(finding.at.step));
-        self.finding().map_or_else(steps, told)
+        self.finding().as_deref().map_or_else(steps, told)
     }
 
     /// The step at which the runs start to differ, and what happens there now.
@@ -183,7 +186,7 @@ impl Replayed<'_> {
                 system: found.system.clone(),
             },
             now: Side {
-                property: now.map(|finding| finding.property.name()),
+                property: now.as_ref().map(|finding| finding.property.name()),
                 step: now.map(|finding| u64::from(finding.at.step)),
                 digest: Digest(verdict.digest),
                 whitewater: Some(self.version.to_owned()),

@@ -2,6 +2,7 @@
 
 use crate::batch::Batch;
 use crate::capsule::capsule;
+use crate::failure::failure;
 use crate::fuzz::Job;
 use crate::fuzz::shared::{Shared, ThreadState, locked};
 use crate::group::{Group, Place};
@@ -63,7 +64,9 @@ impl Thread<'_> {
         let outcome = verdict.outcome();
         let is_caught = match outcome {
             Outcome::Violated => true,
-            Outcome::Unmet => verdict.stalled.is_some() && !self.counts(job, &verdict),
+            // A replay has a higher event limit than a campaign, so it would not end at the same step.
+            Outcome::Unmet if verdict.events >= shared.how.settings.max_events => false,
+            Outcome::Unmet => !self.counts(job, &verdict),
             Outcome::Held => false,
         };
         if is_caught {
@@ -83,8 +86,8 @@ impl Thread<'_> {
         }
     }
 
-    /// Counts a stalled run if a smaller one of its group is known. A stall is grouped without a trace, so the run,
-    /// which has the greatest possible length, need not be repeated. Returns true if the run was counted.
+    /// Counts a stall or an unmet expectation if a smaller run of its group is known. These are grouped without a
+    /// trace, so the run need not be repeated. Returns true if the run was counted.
     fn counts(&self, job: usize, verdict: &Verdict) -> bool {
         let Some(group) = Group::of(&self.shared.jobs[job].file, verdict) else { return false };
         let mut groups = locked(&self.shared.groups);
@@ -99,17 +102,17 @@ impl Thread<'_> {
     /// Runs a failing run again to the end of its plan, with its full trace, and adds it to its group. Returns the
     /// difference if the second run differs.
     fn catch(&self, job: usize, batch: &Batch<'_>, verdict: &Verdict) -> Option<Difference> {
-        let (plan, again) = self.film(batch, verdict.seed)?;
+        let (plan, again) = self.film(batch, verdict.seed, verdict.outcome() == Outcome::Violated)?;
         self.keep(job, batch, &plan, &again);
         let digests = (verdict.digest, again.digest);
         let differs = digests.0 != digests.1 && !self.shared.how.settings.stop_early;
         differs.then_some(Difference { seed: verdict.seed, step: None, digests })
     }
 
-    /// Runs a seed to the end of its plan, with its full trace.
-    fn film(&self, batch: &Batch<'_>, seed: u64) -> Option<(Plan, Verdict)> {
-        let settings =
-            Settings { keep: Keep::All, ladder: true, stop_early: false, ..self.shared.how.settings };
+    /// Runs a seed to the end of its plan. Only the trail of a violation needs the trace.
+    fn film(&self, batch: &Batch<'_>, seed: u64, traced: bool) -> Option<(Plan, Verdict)> {
+        let keep = if traced { Keep::All } else { Keep::Nothing };
+        let settings = Settings { keep, ladder: true, stop_early: false, ..self.shared.how.settings };
         let plan = batch.plan(seed);
         let verdict = self.worker.new_runner(batch).run(plan.clone(), &settings).ok()?;
         (!self.worker.is_left()).then_some((plan, verdict))
@@ -118,7 +121,7 @@ impl Thread<'_> {
     /// Adds a group that an earlier process found, and writes its capsule again.
     fn catch_again(&self, job: usize, group: Group) {
         let batch = self.shared.jobs[job].batch();
-        let filmed = self.film(&batch, group.seed);
+        let filmed = self.film(&batch, group.seed, !group.is_unmet_expectation());
         let is_same = |found: Group| (found.property, found.step) == (group.property, group.step);
         let caught = filmed.filter(|(_, verdict)| Group::of(&group.scenario, verdict).is_some_and(is_same));
         if let Some((plan, verdict)) = &caught {
@@ -130,13 +133,13 @@ impl Thread<'_> {
 
     /// Adds a run to its group, and writes its capsule if it is the smallest of the group.
     fn keep(&self, job: usize, batch: &Batch<'_>, plan: &Plan, verdict: &Verdict) {
-        let Some(finding) = verdict.failures().next() else { return };
+        let Some(finding) = failure(verdict) else { return };
         let Job { scenario, file, schema, .. } = &self.shared.jobs[job];
         let Some(mut group) = Group::of(file, verdict) else { return };
         let name = group.file_name(scenario.name());
         let mut groups = locked(&self.shared.groups);
         if groups[job].place(&group) == Place::Smallest {
-            let text = capsule(batch, plan, verdict, finding, schema.as_deref());
+            let text = capsule(batch, plan, verdict, &finding, schema.as_deref());
             match self.shared.records.capsule(&name, &text) {
                 Ok(place) => group.capsule = Some(place),
                 Err(error) => _ = locked(&self.shared.trouble).get_or_insert_with(|| error.to_string()),

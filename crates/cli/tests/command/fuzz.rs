@@ -132,7 +132,12 @@ fn an_earlier_failure_that_shows_no_more_is_fixed_and_no_failure() {
 fn what_is_not_as_expected_is_3_and_what_cannot_be_repeated_6() {
     let (exit, said, _) = fuzz("fuzz-unmet", &["--bug", "disappoints"]);
     assert_eq!(exit, Exit::Unmet);
-    assert!(said.contains("  x not as expected   20 in 20 runs   seed 1\n      expected much\n"), "{said}");
+    assert!(
+        said.contains(
+            "  x not as expected   20 in 20 runs   seed 1  step 3\n      expected much, measured little\n"
+        ),
+        "{said}"
+    );
     assert_eq!(fuzz("fuzz-never", &["--bug", "never-sees"]).0, Exit::Unmet);
     let (exit, said, _) = fuzz("fuzz-wavers", &["--bug", "wavers"]);
     assert_eq!(exit, Exit::Nondeterministic);

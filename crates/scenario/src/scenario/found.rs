@@ -74,6 +74,15 @@ impl ShrunkFrom {
 }
 
 impl Found {
+    /// How a fact about an unmet expectation begins.
+    pub const EXPECTED: &str = "expected ";
+
+    /// Returns true if the recorded failure is an unmet expectation of the scenario.
+    #[must_use]
+    pub fn is_unmet_expectation(&self) -> bool {
+        self.property == Property::Progress && self.facts.iter().any(|fact| fact.starts_with(Self::EXPECTED))
+    }
+
     /// The record as JSON, for a file.
     pub(crate) fn json(&self) -> Json {
         let mut json = Json::Object(Vec::new());

@@ -175,11 +175,11 @@ impl Scenario {
     }
 
     /// Turns a capsule into an ordinary scenario. It expects only that the property that was found is violated, at
-    /// whatever step, because a violation ends the run before anything else can be judged. A scenario that is not a
-    /// capsule stays as it is.
+    /// whatever step, because a violation ends the run before anything else can be judged. The capsule of an unmet
+    /// expectation keeps its expectations, and a scenario that is not a capsule stays as it is.
     #[must_use]
     pub fn expecting_what_was_found(mut self) -> Self {
-        if let Some(found) = self.file.found.take() {
+        if let Some(found) = self.file.found.take().filter(|found| !found.is_unmet_expectation()) {
             self.file.expect = vec![Expect::Violates(PropertyName(found.property))];
         }
         self
