@@ -355,10 +355,15 @@ impl<S: System> World<S> {
     fn verdict(&mut self, panicked: Option<Finding>, settings: &Settings) -> Verdict {
         self.trace_no_sample();
         panicked.iter().for_each(|finding| self.environment.checks.report(finding.clone()));
-        let judged = if settings.judge { self.judge() } else { None };
+        // An undecided answer follows a violation of Log Order. If that is waived, nothing else would fail the run.
+        let is_open =
+            self.environment.checks.is_history_undecided() && S::waives().contains(&Property::LogOrder);
+        let judged = if settings.judge || is_open { self.judge() } else { None };
         let exceeded = self.exceeded(settings);
         let mut expected = self.measure(exceeded.is_none());
-        expected.extend(judged);
+        // A run that has failed already does not count as undecided.
+        let has_failed = exceeded.is_some() || expected.iter().any(|one| !one.held && !one.over_seeds);
+        expected.extend(judged.filter(|judged| judged.held || !has_failed));
         expected.extend(exceeded.map(never_ended));
         let environment = &self.environment;
         let findings = environment.checks.findings();

@@ -38,6 +38,8 @@ pub(crate) struct Linearizability {
     asked: u32,
     /// How many searches of the judge gave up.
     given_up: u32,
+    /// Whether an answer was neither proven legal nor illegal.
+    pub(crate) undecided: bool,
     /// The keys with a rejected answer, each with its first such answer.
     doubted: Vec<(u32, Evidence)>,
 }
@@ -56,7 +58,7 @@ enum Reason {
 impl Linearizability {
     pub(crate) fn reset(&mut self) {
         self.model.clear();
-        (self.asked, self.given_up) = (0, 0);
+        (self.asked, self.given_up, self.undecided) = (0, 0, false);
         self.doubted.clear();
     }
 
@@ -113,6 +115,7 @@ impl Linearizability {
             return;
         }
         let judgement = self.ask(key, history);
+        self.undecided |= judgement == Judgement::Undecided;
         let property = match (&judgement, reason) {
             (Judgement::Illegal { .. }, _) => Property::Linearizability,
             (Judgement::Legal | Judgement::Undecided, Some(_)) => Property::LogOrder,

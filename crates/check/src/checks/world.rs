@@ -58,6 +58,12 @@ impl Checks {
         self.findings.report(property, at, || evidence);
     }
 
+    /// Returns true if the linearizability check reached its limits before it could decide on an answer.
+    #[must_use]
+    pub fn is_history_undecided(&self) -> bool {
+        self.linearizability.undecided
+    }
+
     /// Records that the world has judged this property, so that it counts as observed.
     pub fn judged(&mut self, property: Property) {
         self.findings.observe(property);

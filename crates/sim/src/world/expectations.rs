@@ -151,6 +151,9 @@ pub const SETTLES: &str = "settles once faults have ended";
 /// gives the reason.
 pub const SETTLES_IF_IT_CAN: &str = "settles as far as Raft promises it";
 
+/// The text of the expectation that the linearizability search reaches a result. A run that misses it is undecided.
+pub const JUDGE_DECIDES: &str = "the judge comes to an end";
+
 /// The expectation that a run ends, which was not met for this reason.
 pub(crate) fn never_ended(reason: String) -> Measured {
     own("comes to an end", reason)

@@ -5,6 +5,7 @@
 use crate::replica::System;
 use crate::verdict::Measured;
 use crate::world::World;
+use crate::world::expectations::JUDGE_DECIDES;
 use whitewater_check::history::{History, Recorded};
 use whitewater_check::judge::Judgement;
 use whitewater_check::property::Property;
@@ -48,7 +49,7 @@ fn weigh(judgement: Judgement, history: &History) -> Result<Measured, Vec<Eviden
             return Err(evidence);
         }
     };
-    Ok(Measured { what: "the judge comes to an end".to_owned(), measured, held, over_seeds: false })
+    Ok(Measured { what: JUDGE_DECIDES.to_owned(), measured, held, over_seeds: false })
 }
 
 /// What a client asked for, and the answer if there was one.
