@@ -107,7 +107,9 @@ impl<'a> Trial<'a> {
         let threads = available_parallelism().map_or(1, usize::from);
         let how = How { settings: Settings::default(), twice: true, tells_why: false, threads };
         let summary = run(&[batch], &how, &AtomicBool::new(false), &mut |_| ()).swap_remove(0);
-        assert!(summary.standing() == Standing::Held, "{}", self.story(&batch, &summary));
+        // A passing test prints nothing, so it could not show skipped seeds.
+        let passed = summary.standing() == Standing::Held && summary.refused.is_none();
+        assert!(passed, "{}", self.story(&batch, &summary));
         summary
     }
 
@@ -132,6 +134,9 @@ impl<'a> Trial<'a> {
         }
         if let Some(verdict) = summary.violation.as_ref().or(summary.missed.as_ref()) {
             blame(&mut story, verdict);
+        }
+        if let Some(why) = &summary.refused {
+            say(&mut story, format_args!("  {} seeds were refused: {why}", summary.skipped_of(batch.seeds)));
         }
         for what in summary.never_met() {
             say(&mut story, format_args!("  in no run: {what}"));

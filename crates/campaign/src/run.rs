@@ -178,20 +178,24 @@ fn collect(
     let total = batches.iter().map(|batch| batch.seeds.count()).sum();
     let (mut done, mut failed) = (0, 0);
     let mut left: Vec<u128> = batches.iter().map(|batch| batch.seeds.count()).collect();
+    let mut skipped = vec![0; batches.len()];
     let mut told = 0;
     for Done { batch, orders, result } in results {
         summaries[batch].orders.merge(&orders);
+        skipped[batch] += u128::from(result.is_err());
         failed += u64::from(!add(&mut summaries[batch], result));
         done += 1;
         watch(News::Run { done, total, failed });
         left[batch] -= 1;
         while left.get(told) == Some(&0) {
+            summaries[told].skip_runs(skipped[told]);
             look_again(&batches[told], how, &mut summaries[told]);
             watch(News::Leg(told, &summaries[told]));
             told += 1;
         }
     }
-    for (batch, summary) in batches.iter().zip(&mut summaries).skip(told) {
+    for ((batch, summary), skipped) in batches.iter().zip(&mut summaries).zip(skipped).skip(told) {
+        summary.skip_runs(skipped);
         look_again(batch, how, summary);
     }
     summaries

@@ -19,6 +19,9 @@ impl Shard {
     /// The only shard of a campaign that is not divided.
     pub const WHOLE: Self = Self { number: 1, of: 1 };
 
+    /// The largest number of shards that the command runs and merges.
+    pub const MAX_COUNT: u64 = 1_000_000;
+
     /// Shard `number` of `of` shards. Returns `None` unless `number` is from 1 to `of`.
     #[must_use]
     pub fn new(number: u64, of: u64) -> Option<Self> {

@@ -20,6 +20,8 @@ pub(super) struct Shared {
     pub(super) records: Arc<dyn Records>,
     /// The runs that are left.
     pub(super) turns: Mutex<Turns>,
+    /// For each job, the number of seeds that the system refused.
+    pub(super) skipped: Mutex<Vec<u64>>,
     /// For each job, its groups of failures.
     pub(super) groups: Mutex<Vec<Groups>>,
     /// The groups of an earlier process, each with its job. Their capsules have to be written again.
@@ -65,8 +67,10 @@ impl Shared {
         let count = how.threads.max(1);
         let threads: Vec<ThreadState> = (0..count).map(state).collect();
         let mut turns = Turns::new(jobs.iter().map(|job| job.seeds), how.shard);
+        let mut skipped = vec![0; jobs.len()];
         for (job, summary) in begun.summaries.iter().enumerate() {
-            turns.skip(job, summary.totals.runs);
+            skipped[job] = u64::try_from(summary.skipped_of(jobs[job].seeds)).unwrap_or(u64::MAX);
+            turns.skip(job, summary.totals.runs.saturating_add(skipped[job]));
             threads[0].go_on_from(job, summary, how.named);
         }
         let job = |group: &Group| jobs.iter().position(|job| job.file == group.scenario);
@@ -74,6 +78,7 @@ impl Shared {
         Self {
             threads,
             turns: Mutex::new(turns),
+            skipped: Mutex::new(skipped),
             known: Mutex::new(known),
             groups: Mutex::new(vec![Groups::default(); jobs.len()]),
             jobs,
@@ -107,6 +112,7 @@ impl Shared {
     /// The progress so far.
     pub(super) fn progress(&self) -> Progress {
         let mut progress = Progress { total: locked(&self.turns).total(), ..Progress::default() };
+        progress.done = locked(&self.skipped).iter().copied().map(u128::from).sum();
         for thread in &self.threads {
             progress.done += u128::from(thread.done.load(Ordering::Relaxed));
             progress.time += thread.time.load(Ordering::Relaxed);
@@ -135,7 +141,8 @@ impl Shared {
                 summary.merge(theirs, self.how.named);
             }
         }
-        for summary in &mut summaries {
+        for (summary, &skipped) in summaries.iter_mut().zip(locked(&self.skipped).iter()) {
+            summary.skip_runs(skipped.into());
             // The groups say more, and they look the same for one seed and for many.
             (summary.violation, summary.only) = (None, None);
         }

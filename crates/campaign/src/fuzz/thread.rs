@@ -56,7 +56,10 @@ impl Thread<'_> {
         let twice = is_repeated(&batch, seed);
         let (verdict, mut difference) = match self.worker.run(&batch, seed, twice) {
             Ok(result) => result,
-            Err(Unsupported(why)) => return locked(&state.summaries)[job].refuse(why),
+            Err(Unsupported(why)) => {
+                locked(&shared.skipped)[job] += 1;
+                return locked(&state.summaries)[job].refuse(why);
+            }
         };
         if self.worker.is_left() {
             return;

@@ -2,20 +2,22 @@
 //!
 //! Verdicts can be added in any order: the summary keeps sums, minimums and maximums, and results of the lowest seed.
 
+mod totals;
+
+pub use totals::{PerRun, Totals};
+
 use crate::batch::Batch;
 use crate::seeds::SeedRange;
 use crate::twice::Difference;
 use crate::why::Story;
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_check::markers::Markers;
 use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::chance::mix;
 use whitewater_sim::expectations::bounded;
-use whitewater_sim::family::Family;
 use whitewater_sim::measure::{Histogram, Measure};
 use whitewater_sim::plan::{Bound, Expect, Plan};
-use whitewater_sim::verdict::{Measured, Outcome, Settling, Verdict};
+use whitewater_sim::verdict::{Measured, Outcome, Verdict};
 
 /// The result of a scenario over all its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,97 +30,10 @@ pub enum Standing {
     Violated,
     /// Two runs of one seed differ.
     Differs,
-    /// The system cannot run the scenario.
+    /// The system refused every seed that was tried.
     Refused,
     /// Some runs are missing, and the others held.
     Unfinished,
-}
-
-/// Values that are added up over all runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Totals {
-    /// The number of runs.
-    pub runs: u64,
-    /// Events that replicas handled.
-    pub steps: u64,
-    /// Events taken from the event queue.
-    pub events: u64,
-    /// Virtual time in nanoseconds.
-    pub time: u64,
-    /// Faults applied to the clusters.
-    pub faults: u64,
-    /// The number of faults of each kind, in the order of [`Family::ALL`].
-    pub families: [u64; Family::COUNT],
-    /// Client commands that were applied.
-    pub commits: u64,
-    /// The markers that were seen.
-    pub markers: Markers,
-    /// Runs that did not settle although they could have made progress.
-    pub stalled: u64,
-    /// Runs that did not settle although Raft does not promise progress for them: no quorum of live nodes could reach
-    /// each other, or a disk had been emptied.
-    pub impossible: u64,
-}
-
-impl Totals {
-    /// Adds other totals.
-    pub fn merge(&mut self, other: &Self) {
-        self.runs += other.runs;
-        self.steps += other.steps;
-        self.events += other.events;
-        self.time = self.time.saturating_add(other.time);
-        self.faults += other.faults;
-        for (mine, theirs) in self.families.iter_mut().zip(other.families) {
-            *mine += theirs;
-        }
-        self.commits += other.commits;
-        self.markers.merge(&other.markers);
-        self.stalled += other.stalled;
-        self.impossible += other.impossible;
-    }
-
-    /// The number of faults of each kind, without the kinds that did not occur.
-    pub fn faults_by_kind(&self) -> impl Iterator<Item = (Family, u64)> {
-        Family::ALL.into_iter().zip(self.families).filter(|(_, count)| *count > 0)
-    }
-
-    fn of(verdict: &Verdict) -> Self {
-        Self {
-            runs: 1,
-            steps: u64::from(verdict.steps),
-            events: verdict.events,
-            time: verdict.time,
-            faults: u64::from(verdict.faults),
-            families: verdict.families.map(u64::from),
-            commits: verdict.commits,
-            markers: verdict.markers,
-            stalled: u64::from(verdict.settling == Settling::Stalled),
-            impossible: u64::from(verdict.settling == Settling::Impossible),
-        }
-    }
-}
-
-/// Values that are kept for each run, as histograms.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PerRun {
-    /// Events handed to replicas.
-    pub steps: Histogram,
-    /// Client commands that were applied.
-    pub commits: Histogram,
-}
-
-impl PerRun {
-    /// Adds a run.
-    fn add(&mut self, verdict: &Verdict) {
-        self.steps.add(u64::from(verdict.steps));
-        self.commits.add(verdict.commits);
-    }
-
-    /// Adds the runs of another summary.
-    fn merge(&mut self, other: &Self) {
-        self.steps.merge(&other.steps);
-        self.commits.merge(&other.commits);
-    }
 }
 
 /// How often an expectation was met.
@@ -178,7 +93,7 @@ pub struct Limit {
 /// The results of one scenario over its seeds.
 #[derive(Clone, Debug)]
 pub struct Summary {
-    /// The number of runs that were asked for.
+    /// The number of runs that were asked for, without those that [`Summary::skip_runs`] removed.
     pub wanted: u128,
     /// The number of runs that held.
     pub held: u64,
@@ -186,7 +101,7 @@ pub struct Summary {
     pub unmet: u64,
     /// The number of runs that violated a property which the scenario does not expect to be violated.
     pub violated: u64,
-    /// Why the system refused the scenario, if it did.
+    /// Why the system refused the scenario or some of its seeds, if it did.
     pub refused: Option<String>,
     /// The lowest and the highest number of nodes.
     pub nodes: (u8, u8),
@@ -339,7 +254,7 @@ impl Summary {
         self.held += other.held;
         self.unmet += other.unmet;
         self.violated += other.violated;
-        self.refused = self.refused.take().or_else(|| other.refused.clone());
+        other.refused.iter().for_each(|why| self.refuse(why.clone()));
         self.nodes = (self.nodes.0.min(other.nodes.0), self.nodes.1.max(other.nodes.1));
         self.totals.merge(&other.totals);
         self.orders.merge(&other.orders);
@@ -375,15 +290,28 @@ impl Summary {
         self.cannot_observe(&[]);
     }
 
-    /// Records that the system refused the scenario.
+    /// Records that the system refused the scenario, or one of its seeds.
     pub fn refuse(&mut self, why: String) {
-        self.refused.get_or_insert(why);
+        // The smallest reason is kept, so that the order of the runs does not matter.
+        self.refused = self.refused.take().into_iter().chain([why]).min();
     }
 
-    /// Returns true if all requested runs are done.
+    /// Stops waiting for this many runs, because the system refused their seeds. Expectations over all seeds are then
+    /// judged on the other runs. Call this after the last verdict was added.
+    pub fn skip_runs(&mut self, count: u128) {
+        self.wanted = self.wanted.saturating_sub(count);
+    }
+
+    /// How many of the requested `seeds` [`Summary::skip_runs`] has removed.
+    #[must_use]
+    pub fn skipped_of(&self, seeds: SeedRange) -> u128 {
+        if self.refused.is_some() { seeds.count().saturating_sub(self.wanted) } else { 0 }
+    }
+
+    /// Returns true if all requested runs are done, and there was at least one.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        u128::from(self.totals.runs) == self.wanted
+        self.totals.runs > 0 && u128::from(self.totals.runs) == self.wanted
     }
 
     /// The expectations that at least one run had to meet, and that no run met. They are judged only when all runs are
@@ -415,7 +343,7 @@ impl Summary {
             Standing::Differs
         } else if self.violated > 0 {
             Standing::Violated
-        } else if self.refused.is_some() {
+        } else if self.refused.is_some() && self.totals.runs == 0 {
             Standing::Refused
         } else if self.unmet > 0
             || self.never_met().next().is_some()

@@ -1,0 +1,92 @@
+//! Counters and histograms over the runs of a scenario.
+
+use whitewater_check::markers::Markers;
+use whitewater_sim::family::Family;
+use whitewater_sim::measure::Histogram;
+use whitewater_sim::verdict::{Settling, Verdict};
+
+/// Values that are added up over all runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Totals {
+    /// The number of runs.
+    pub runs: u64,
+    /// Events that replicas handled.
+    pub steps: u64,
+    /// Events taken from the event queue.
+    pub events: u64,
+    /// Virtual time in nanoseconds.
+    pub time: u64,
+    /// Faults applied to the clusters.
+    pub faults: u64,
+    /// The number of faults of each kind, in the order of [`Family::ALL`].
+    pub families: [u64; Family::COUNT],
+    /// Client commands that were applied.
+    pub commits: u64,
+    /// The markers that were seen.
+    pub markers: Markers,
+    /// Runs that did not settle although they could have made progress.
+    pub stalled: u64,
+    /// Runs that did not recover, and were excused because a lasting fault prevents it.
+    pub impossible: u64,
+}
+
+impl Totals {
+    /// Adds other totals.
+    pub fn merge(&mut self, other: &Self) {
+        self.runs += other.runs;
+        self.steps += other.steps;
+        self.events += other.events;
+        self.time = self.time.saturating_add(other.time);
+        self.faults += other.faults;
+        for (mine, theirs) in self.families.iter_mut().zip(other.families) {
+            *mine += theirs;
+        }
+        self.commits += other.commits;
+        self.markers.merge(&other.markers);
+        self.stalled += other.stalled;
+        self.impossible += other.impossible;
+    }
+
+    /// The number of faults of each kind, without the kinds that did not occur.
+    pub fn faults_by_kind(&self) -> impl Iterator<Item = (Family, u64)> {
+        Family::ALL.into_iter().zip(self.families).filter(|(_, count)| *count > 0)
+    }
+
+    pub(super) fn of(verdict: &Verdict) -> Self {
+        Self {
+            runs: 1,
+            steps: u64::from(verdict.steps),
+            events: verdict.events,
+            time: verdict.time,
+            faults: u64::from(verdict.faults),
+            families: verdict.families.map(u64::from),
+            commits: verdict.commits,
+            markers: verdict.markers,
+            stalled: u64::from(verdict.settling == Settling::Stalled),
+            impossible: u64::from(verdict.settling == Settling::Impossible),
+        }
+    }
+}
+
+/// Values that are kept for each run, as histograms.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PerRun {
+    /// Events handed to replicas.
+    pub steps: Histogram,
+    /// Client commands that were applied.
+    pub commits: Histogram,
+}
+
+impl PerRun {
+    /// Adds a run.
+    pub(super) fn add(&mut self, verdict: &Verdict) {
+        self.steps.add(u64::from(verdict.steps));
+        self.commits.add(verdict.commits);
+    }
+
+    /// Adds the runs of another summary.
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.steps.merge(&other.steps);
+        self.commits.merge(&other.commits);
+    }
+}
