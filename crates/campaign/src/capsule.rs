@@ -36,7 +36,8 @@ pub fn capsule(
 }
 
 /// The plan with a fixed seed, without the expectations that apply to many seeds together.
-pub(crate) fn single_run(plan: &Plan) -> Plan {
+#[must_use]
+pub fn single_run(plan: &Plan) -> Plan {
     let is_pooled =
         |expect: &Expect| plan.free && matches!(expect, Expect::Sometimes(_) | Expect::Measured { .. });
     let expect = plan.expect.iter().filter(|expect| !is_pooled(expect)).cloned().collect();

@@ -52,7 +52,7 @@ function explained({ shrunk, why }) {
 const counted = (number, noun) => `${grouped(number)} ${noun}${number === 1 ? "" : "s"}`;
 
 // The result in a line.
-function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [] }) {
+function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [], exit, result }) {
   const sum = (name) => scenarios.reduce((all, { runs }) => all + runs[name], 0);
   const bad = ["violated", "unmet", "nondeterministic"].map((name) => [name, sum(name)]).filter(([, count]) => count);
   const still = earlier.filter(({ fate }) => fate === "fails").length;
@@ -60,9 +60,10 @@ function showWhole({ asked = {}, scenarios, kinds, total, earlier = [], hung = [
   if (hung.length) bad.push(["hung", hung.length]);
   const words = bad.map(([name, count]) => `${grouped(count)} ${name}`).join(", ");
   const whom = asked.bug ? `, with the bug ${asked.bug}` : "";
-  const line = element("p", [element("strong", bad.length ? `✗ ${words}` : "✓ no failures"),
+  const line = element("p", [element("strong", bad.length ? `✗ ${words}` : exit ? `✗ did not pass (exit ${exit})` : "✓ no failures"),
     ` in ${counted(total.runs, "run")} of ${counted(scenarios.length, "scenario")}${whom}; ${counted(kinds.length, "kind")} of failure`]);
-  $("campaign").append(element("div", line, { id: "whole", class: bad.length ? "finding" : "finding held" }));
+  const conclusion = result ? [result.text, ...result.notes].map((text) => element("p", text)) : [];
+  $("campaign").append(element("div", [line, ...conclusion], { id: "whole", class: bad.length || exit ? "finding" : "finding held" }));
 }
 
 function bar(part, whole) {

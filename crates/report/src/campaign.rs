@@ -31,6 +31,7 @@ struct Begin<'a> {
 struct Asked<'a> {
     name: &'a str,
     file: &'a str,
+    system: String,
     first: Exact,
     last: Exact,
 }
@@ -88,6 +89,7 @@ pub fn begin_line<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> String
     let asked = |subject: &'a Subject| Asked {
         name: subject.scenario.name(),
         file: &subject.file,
+        system: subject.tested().system,
         first: Exact(subject.seeds.first()),
         last: Exact(subject.seeds.last()),
     };

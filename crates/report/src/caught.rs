@@ -3,7 +3,7 @@
 //! The text shows groups and no traces. Each group ends with a command that replays its smallest run.
 
 use crate::failure::{nondeterminism, unmet_over_seeds};
-use crate::headline::{UNMET, group_title, replay, section, title};
+use crate::headline::{UNMET, group_title, replay, section};
 use crate::line::Columns;
 use crate::measures;
 use crate::page::{Page, Style, listed};
@@ -11,6 +11,7 @@ use crate::shrunk::smaller;
 use crate::subject::{Subject, quoted};
 use crate::why::lines;
 use crate::words::{counted, grouped};
+use std::collections::BTreeMap;
 use whitewater_campaign::group::Group;
 use whitewater_campaign::summary::{Found, Standing, Summary};
 use whitewater_check::property::Property;
@@ -132,24 +133,30 @@ fn rate(runs: u64, summary: &Summary) -> String {
 /// The results for earlier failures.
 #[must_use]
 pub fn earlier(program: &str, earlier: &[Earlier]) -> Page {
+    saved_failures(program, earlier, &BTreeMap::new())
+}
+
+/// The same with the evidence for each result, by the file name of the capsule.
+#[must_use]
+pub fn saved_failures(program: &str, earlier: &[Earlier], evidence: &BTreeMap<String, String>) -> Page {
     let mut page = Page::new();
     if earlier.is_empty() {
         return page;
     }
-    let fixed = earlier.iter().filter(|one| one.fate == Fate::Fixed).count();
-    page.plain(format!("  {}, {fixed} fixed", counted(earlier.len() as u64, "earlier failure"))).end_line();
-    for Earlier { path, property, fate, .. } in earlier {
-        let (style, sign) = match fate {
-            Fate::Fails => (Style::Bad, "x    "),
-            Fate::Fixed => (Style::Good, "fixed"),
-            Fate::Refused(_) => (Style::Notice, "skip "),
+    let failing = earlier.iter().filter(|one| one.fate == Fate::Fails).count();
+    page.plain(format!("  {}, {failing} reproduced", counted(earlier.len() as u64, "saved failure")))
+        .end_line();
+    for Earlier { capsule, path, fate, .. } in earlier {
+        let (style, sign, result) = match fate {
+            Fate::Fails => (Style::Bad, "x   ", "still reproduces"),
+            Fate::Fixed => (Style::Good, "ok  ", "no longer reproduces"),
+            Fate::Refused(why) => (Style::Notice, "skip", why.as_str()),
         };
-        page.plain("  ").add(style, sign).plain(format!(" {}", title(*property)));
-        match fate {
-            Fate::Refused(why) => page.plain(format!("   {path}: {why}")),
-            Fate::Fails | Fate::Fixed => page.plain(format!("   {program} replay {}", quoted(path))),
-        };
-        page.end_line();
+        let result = evidence.get(capsule).map_or(result, String::as_str);
+        page.plain("  ").add(style, sign).plain(format!(" {capsule}: {result}")).end_line();
+        if *fate == Fate::Fails {
+            page.append(replay(&format!("{program} replay {}", quoted(path))));
+        }
     }
     page
 }

@@ -6,11 +6,11 @@ use std::fmt::{self, Display};
 use std::str::FromStr;
 
 /// A seed or a sum, in decimal.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Exact<T = u64>(pub(crate) T);
 
 /// The digest of a run, in hexadecimal.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Digest(pub(crate) u64);
 
 impl<T: Display> Serialize for Exact<T> {

@@ -1,6 +1,7 @@
 //! The lines that every failure has: the violated property, the facts, and the command to replay it.
 
 use crate::page::{Flow, Page, Style};
+use crate::subject::Subject;
 use crate::words::grouped;
 use whitewater_campaign::group::Group;
 use whitewater_check::finding::{Fact, Finding};
@@ -14,6 +15,13 @@ pub(crate) fn headline(finding: &Finding, seed: u64) -> Page {
     page.plain("  ").add(Style::Bad, "x ").add(Style::Strong, title(*property));
     page.plain(format!("   t={}  step {}  seed {seed}", span(at.time), grouped(at.step)));
     page.append(section(*property)).end_line();
+    page
+}
+
+/// The line that names the system of a single run.
+pub(crate) fn tested(subject: &Subject) -> Page {
+    let mut page = Page::new();
+    page.add(Style::Dim, "  system ").plain(subject.tested().to_string()).end_line();
     page
 }
 

@@ -8,7 +8,8 @@ use crate::administered::OutcomesJson;
 use crate::exact::{Digest, Exact};
 use crate::failure::{Shown, shown_lines};
 use crate::measures::{Quantiles, quantiles};
-use crate::subject::Subject;
+use crate::result::{Conclusion, TestReport};
+use crate::subject::{Subject, Tested};
 use crate::tagged::{Tagged, document, json_line};
 use crate::totals::{Tally, sum};
 use crate::trace::lines;
@@ -62,6 +63,10 @@ pub(crate) struct Scenario {
     #[serde(skip_deserializing)]
     name: String,
     pub(crate) file: String,
+    #[serde(skip_deserializing)]
+    system: String,
+    #[serde(skip_deserializing)]
+    bug: Option<String>,
     #[serde(skip_deserializing)]
     standing: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -266,6 +271,8 @@ impl Document {
 /// The totals of all scenarios: the end of a document, or the last line of JSON.
 #[derive(Debug, Serialize)]
 pub struct End {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<Conclusion>,
     summary: SummaryJson,
     total: TotalsJson,
     /// Whether each run was done twice and compared.
@@ -280,7 +287,13 @@ impl End {
     #[must_use]
     pub fn new(summaries: &[Summary], twice: bool, exit: u8, env: impl Into<Option<Env>>) -> Self {
         let (summary, total) = (tally(Tally::of(summaries)), totals(&sum(summaries)));
-        Self { summary, total, twice, exit, env: env.into() }
+        Self { result: None, summary, total, twice, exit, env: env.into() }
+    }
+
+    /// The same with the overall result. `exit` differs from its exit code only if output could not be written.
+    #[must_use]
+    pub fn of(report: &TestReport, twice: bool, exit: u8, env: impl Into<Option<Env>>) -> Self {
+        Self { result: Some(report.conclusion()), ..Self::new(&report.record.summaries, twice, exit, env) }
     }
 }
 
@@ -302,7 +315,10 @@ pub(crate) fn scenario(subject: &Subject, summary: &Summary, shown: Shown) -> Sc
     let violated =
         summary.violation.iter().map(|verdict| failure("violated", subject, summary, verdict, shown));
     let unmet = summary.missed.iter().map(|verdict| failure("unmet", subject, summary, verdict, shown));
+    let Tested { system, bug, .. } = subject.tested();
     Scenario {
+        system,
+        bug,
         name: subject.scenario.name().to_owned(),
         file: subject.file.clone(),
         standing: standing(summary.standing()),

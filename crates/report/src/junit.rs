@@ -5,7 +5,8 @@
 //! day.
 
 use crate::kinds::{Kind, kinds};
-use crate::subject::Subject;
+use crate::result::{Conclusion, TestReport};
+use crate::subject::{Subject, Tested};
 use crate::words::{counted, grouped};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::summary::Summary;
@@ -18,8 +19,41 @@ const TIME: &str = "time=\"0\"";
 /// The document for these scenarios. Without `groups`, a scenario has at most one test case for a violation.
 #[must_use]
 pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> String {
-    let suites: Vec<Suite> =
-        scenarios.iter().map(|(subject, summary)| Suite::of(subject, summary, groups)).collect();
+    document(&suites(scenarios, groups))
+}
+
+/// The document for a command. It has a failure exactly if the command did not pass.
+#[must_use]
+pub fn report(report: &TestReport) -> String {
+    let mut suites = suites(&report.record.results(), &report.record.groups);
+    for (suite, subject) in suites.iter_mut().zip(&report.record.subjects) {
+        let Tested { system, bug, .. } = subject.tested();
+        suite.properties.push(("system", system));
+        suite.properties.extend(bug.map(|bug| ("bug", bug)));
+    }
+    let cases: Vec<Case> = report.problems().into_iter().map(Case::failed).collect();
+    if !cases.is_empty() {
+        suites.push(Suite {
+            name: "whitewater".to_owned(),
+            file: String::new(),
+            properties: Vec::new(),
+            cases,
+        });
+    }
+    let Conclusion { text, notes, .. } = report.conclusion();
+    // The schema allows properties only in a suite.
+    if let Some(last) = suites.last_mut() {
+        last.properties.push(("result", text));
+        last.properties.extend(notes.into_iter().map(|note| ("note", note)));
+    }
+    document(&suites)
+}
+
+fn suites(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> Vec<Suite> {
+    scenarios.iter().map(|(subject, summary)| Suite::of(subject, summary, groups)).collect()
+}
+
+fn document(suites: &[Suite]) -> String {
     let sum = |count: fn(&Suite) -> usize| suites.iter().map(count).sum::<usize>();
     let mut text = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
     text += &format!(
@@ -35,6 +69,7 @@ pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> String 
 struct Suite {
     name: String,
     file: String,
+    properties: Vec<(&'static str, String)>,
     cases: Vec<Case>,
 }
 
@@ -56,8 +91,7 @@ enum End {
 
 impl Suite {
     fn of(subject: &Subject, summary: &Summary, groups: &[Group]) -> Self {
-        let failed = |kind: Kind| Case { name: kind.name(), end: End::Failed(kind) };
-        let mut cases: Vec<Case> = kinds(subject, summary, groups).into_iter().map(failed).collect();
+        let mut cases: Vec<Case> = kinds(subject, summary, groups).into_iter().map(Case::failed).collect();
         let mut add = |name: &str, end| cases.push(Case { name: name.to_owned(), end });
         match &summary.refused {
             Some(why) => add("runs", End::Skipped(why.clone())),
@@ -70,7 +104,7 @@ impl Suite {
         if summary.held > 0 {
             add("runs that held", End::Held(format!("{}: {}", subject.seeds, happened(summary))));
         }
-        Self { name: subject.name.clone(), file: subject.file.clone(), cases }
+        Self { name: subject.name.clone(), file: subject.file.clone(), properties: Vec::new(), cases }
     }
 
     fn failures(&self) -> usize {
@@ -90,20 +124,31 @@ impl Suite {
             self.failures(),
             self.skipped(),
         );
+        if !self.properties.is_empty() {
+            text += "    <properties>\n";
+            for (name, value) in &self.properties {
+                text += &format!("      <property name=\"{name}\" value=\"{}\"/>\n", escaped(value));
+            }
+            text += "    </properties>\n";
+        }
         self.cases.iter().for_each(|case| text += &case.xml(&self.name));
         text + "  </testsuite>\n"
     }
 }
 
 impl Case {
+    fn failed(kind: Kind) -> Self {
+        Self { name: kind.name(), end: End::Failed(kind) }
+    }
+
     fn xml(&self, suite: &str) -> String {
         let inner = match &self.end {
             End::Held(happened) => format!("<system-out>{}</system-out>", escaped(happened)),
             End::Skipped(why) => format!("<skipped message=\"{}\"/>", escaped(why)),
             End::Failed(kind) => {
                 let lines: Vec<String> = kind.lines().map(|line| escaped(&line)).collect();
-                let message = escaped(&format!("{} in {}", kind.title, kind.rate));
-                let sort = kind.sort.name();
+                let message = escaped(&kind.headline());
+                let sort = kind.status.name();
                 format!("<failure type=\"{sort}\" message=\"{message}\">{}</failure>", lines.join("\n"))
             }
         };

@@ -5,6 +5,7 @@
 //! property.
 
 use crate::headline::{UNMET, group_title, title};
+use crate::status::Status;
 use crate::subject::Subject;
 use crate::words::{counted, grouped};
 use whitewater_campaign::group::Group;
@@ -14,38 +15,16 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_sim::verdict::Verdict;
 
-/// The class of a failure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sort {
-    /// A property was violated.
-    Violated,
-    /// An expectation was not met.
-    Unmet,
-    /// Two runs of one seed differ.
-    Differs,
-}
-
-impl Sort {
-    /// The name of this class.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Violated => "violated",
-            Self::Unmet => "unmet",
-            Self::Differs => "nondeterministic",
-        }
-    }
-}
-
-/// A kind of failure of one scenario.
+/// A kind of failure of one scenario, or a problem of the whole command.
 #[derive(Clone, Debug)]
 pub(crate) struct Kind {
     /// The class of the failure.
-    pub(crate) sort: Sort,
+    pub(crate) status: Status,
     /// What went wrong, in a few words.
     pub(crate) title: String,
     /// The causal trail, latest first. Empty if it is not known.
     pub(crate) trail: String,
-    /// The number of failing runs, and of all runs.
+    /// The number of failing runs, and of all runs. Empty for a problem of the whole command.
     pub(crate) rate: String,
     /// The seed and the step of the run that shows it best; in a campaign, the smallest one. Empty if no single run
     /// shows it.
@@ -55,10 +34,21 @@ pub(crate) struct Kind {
     /// The path of its capsule.
     pub(crate) capsule: Option<String>,
     /// The command that runs it again.
-    pub(crate) replay: String,
+    pub(crate) replay: Option<String>,
 }
 
 impl Kind {
+    /// A failure that is not tied to a run.
+    pub(crate) fn new(status: Status, title: String, fact: String) -> Self {
+        let (trail, rate, shown_by) = Default::default();
+        Self { status, title, trail, rate, shown_by, facts: vec![fact], capsule: None, replay: None }
+    }
+
+    /// What went wrong, and how often.
+    pub(crate) fn headline(&self) -> String {
+        if self.rate.is_empty() { self.title.clone() } else { format!("{} in {}", self.title, self.rate) }
+    }
+
     /// A name that is unique within the scenario and the same in every campaign.
     pub(crate) fn name(&self) -> String {
         match self.trail.as_str() {
@@ -71,7 +61,11 @@ impl Kind {
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
         let shown_by = Some(&self.shown_by).filter(|run| !run.is_empty());
         let shown_by = shown_by.map(|run| format!("shown by: {run}"));
-        self.facts.iter().cloned().chain(shown_by).chain([format!("replay: {}", self.replay)])
+        self.facts
+            .iter()
+            .cloned()
+            .chain(shown_by)
+            .chain(self.replay.iter().map(|line| format!("replay: {line}")))
     }
 }
 
@@ -85,6 +79,10 @@ pub(crate) fn kinds(subject: &Subject, summary: &Summary, groups: &[Group]) -> V
     match grouped.is_empty() {
         true => kinds.extend(summary.violation.iter().flat_map(|verdict| of.violations(verdict))),
         false => kinds.extend(grouped),
+    }
+    // A violation has no group if its second run, which writes the capsule, was interrupted or passed.
+    if summary.violated > 0 && kinds.iter().all(|kind| kind.status != Status::Violated) {
+        kinds.extend(summary.found.iter().map(|(property, found)| of.violation(*property, *found, None)));
     }
     let is_covered = |what: &str| groups.iter().filter(own).any(|group| group.covers(what));
     let missed = summary.missed.iter().filter(|verdict| !verdict.unmet().all(|one| is_covered(&one.what)));
@@ -111,14 +109,14 @@ impl Of<'_> {
         let capsule = |capsule: &String| format!("{program} replay {}", crate::subject::quoted(capsule));
         let repeat = || self.subject.again(group.seed);
         Kind {
-            sort: if group.property == Property::Progress { Sort::Unmet } else { Sort::Violated },
+            status: Status::of_failure(group.property),
             title: group_title(group).to_owned(),
             trail: group.trail.join(", "),
             rate: self.rate(group.runs),
             shown_by: seed_and_step(group.seed, group.step),
             facts: group.facts.clone(),
             capsule: group.capsule.clone(),
-            replay: group.capsule.as_ref().map_or_else(repeat, capsule),
+            replay: Some(group.capsule.as_ref().map_or_else(repeat, capsule)),
         }
     }
 
@@ -141,7 +139,7 @@ impl Of<'_> {
         let fact = |fact: &Fact| format!("{}, step {}", fact.text, grouped(fact.at.step));
         let facts = shown.iter().flat_map(|(_, finding)| finding.facts.iter().map(fact)).collect();
         let seed = shown.map_or(found.seed, |(seed, _)| seed);
-        let kind = self.run(Sort::Violated, found.runs, seed, self.subject.again(seed));
+        let kind = self.run(Status::Violated, found.runs, seed, self.subject.again(seed));
         let by_step = shown.map(|(seed, finding)| seed_and_step(seed, finding.at.step));
         Kind {
             title: title(property).to_owned(),
@@ -158,7 +156,7 @@ impl Of<'_> {
                 .unmet()
                 .map(|one| format!("expected {}, measured {}", one.what, one.measured))
                 .collect(),
-            ..self.run(Sort::Unmet, self.summary.unmet, verdict.seed, self.subject.again(verdict.seed))
+            ..self.run(Status::Unmet, self.summary.unmet, verdict.seed, self.subject.again(verdict.seed))
         }
     }
 
@@ -169,21 +167,21 @@ impl Of<'_> {
         Kind {
             title: "nondeterministic".to_owned(),
             facts: vec![format!("two runs of one seed differ {since}")],
-            ..self.run(Sort::Differs, self.summary.differing, difference.seed, replay)
+            ..self.run(Status::Nondeterministic, self.summary.differing, difference.seed, replay)
         }
     }
 
     /// The fields that every failure of a single run has.
-    fn run(&self, sort: Sort, runs: u64, seed: u64, replay: String) -> Kind {
+    fn run(&self, status: Status, runs: u64, seed: u64, replay: String) -> Kind {
         Kind {
-            sort,
+            status,
             title: String::new(),
             trail: String::new(),
             rate: self.rate(runs),
             shown_by: format!("seed {seed}"),
             facts: Vec::new(),
             capsule: None,
-            replay,
+            replay: Some(replay),
         }
     }
 
@@ -195,7 +193,7 @@ impl Of<'_> {
             rate: format!("all {}", counted(totals.runs, "run")),
             shown_by: String::new(),
             facts: vec![fact],
-            ..self.run(Sort::Unmet, totals.runs, self.subject.seeds.first(), self.subject.repeat_all())
+            ..self.run(Status::Unmet, totals.runs, self.subject.seeds.first(), self.subject.repeat_all())
         }
     }
 }

@@ -3,6 +3,8 @@
 //! | output | module |
 //! |---|---|
 //! | The scenario that a report is about, and the command that repeats a run | [`subject`] |
+//! | The overall result of `run`, `fuzz` and `merge` | [`result`], `status` |
+//! | What ties a shard or a checkpoint to its campaign | [`identity`], `checksum` |
 //! | Everything about one scenario | [`mod@entry`] |
 //! | The line of a scenario | [`mod@line`] |
 //! | A failure, with lines of its trace | [`failure`], `excerpt` |
@@ -27,7 +29,7 @@
 //! | The results of a campaign as text | [`caught`] |
 //! | A shrunk run | [`shrunk`] |
 //! | Every schedule of a small cluster | [`explored`] |
-//! | The document of a campaign: written, read back and merged | [`record`], [`restore`], [`merged`] |
+//! | The document of a campaign: written, read back and merged | [`record`], `document`, [`restore`], [`merged`] |
 //! | The result of checking scenario files | [`checked`] |
 //! | The reference of scenario files | [`mod@reference`] |
 //! | Lists of scenarios, systems and other choices | [`list`] |
@@ -43,8 +45,10 @@ pub mod administered;
 pub mod campaign;
 pub mod caught;
 pub mod checked;
+mod checksum;
 pub mod debug;
 mod details;
+mod document;
 pub mod entry;
 pub mod events;
 mod exact;
@@ -59,6 +63,7 @@ mod headline;
 mod histograms;
 pub mod history;
 pub mod html;
+pub mod identity;
 pub mod json;
 pub mod judged;
 pub mod junit;
@@ -74,9 +79,11 @@ pub mod record;
 pub mod reference;
 pub mod replayed;
 pub mod restore;
+pub mod result;
 pub mod shrunk;
 pub mod slice;
 mod states;
+mod status;
 pub mod subject;
 mod tagged;
 pub mod totals;

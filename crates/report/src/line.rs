@@ -32,7 +32,7 @@ impl Columns {
         let (style, sign) = sign(summary.standing());
         let mut page = Page::new();
         page.plain("  ").add(style, sign).plain(" ").plain(format!("{:<1$}", subject.name, self.name));
-        if let Some(why) = &summary.refused {
+        if let (Some(why), Standing::Refused) = (&summary.refused, summary.standing()) {
             page.plain("  ").add(Style::Notice, why).end_line();
             return page;
         }
@@ -103,6 +103,9 @@ fn remark(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
         Standing::Held if summary.totals.impossible > 0 => {
             let excuse = excuse(summary).unwrap_or("Raft promised no progress");
             Some((Style::Notice, of_runs(summary.totals.impossible, excuse)))
+        }
+        Standing::Held if summary.wanted < subject.seeds.count() => {
+            Some((Style::Notice, format!("{} of these seeds ran", grouped(summary.totals.runs))))
         }
         Standing::Held => expected_violation(subject).map(|text| (Style::Good, text)),
         Standing::Refused => None,

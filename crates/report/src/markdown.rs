@@ -5,6 +5,7 @@
 //! says how many items were left out.
 
 use crate::kinds::{Kind, kinds};
+use crate::result::{Conclusion, TestReport};
 use crate::subject::Subject;
 use crate::totals::Tally;
 use crate::words::{counted, grouped, printable};
@@ -28,13 +29,33 @@ pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> String 
 /// Like [`campaign`], in at most `room` bytes. Returns an empty string if that is too small for any summary.
 #[must_use]
 pub fn campaign_within(scenarios: &[(&Subject, &Summary)], groups: &[Group], room: usize) -> String {
+    let tally = Tally::of(scenarios.iter().map(|(_, summary)| *summary));
+    document(tally.line().to_string().trim(), Vec::new(), scenarios, groups, room)
+}
+
+/// The summary of a command in at most `room` bytes, or an empty string if that is too small.
+#[must_use]
+pub fn report_within(report: &TestReport, room: usize) -> String {
+    let Conclusion { text, notes, .. } = report.conclusion();
+    let tally = Tally::of(&report.record.summaries).line().to_string();
+    let (notes, left) = fitting(notes.iter().map(|note| format!("\n- {}", escaped(note))), room / 10);
+    let head = format!("{}\n\n{}{notes}{}", escaped(&text), tally.trim(), more(left, "note"));
+    document(&head, report.problems(), &report.record.results(), &report.record.groups, room)
+}
+
+fn document(
+    head: &str,
+    problems: Vec<Kind>,
+    scenarios: &[(&Subject, &Summary)],
+    groups: &[Group],
+    room: usize,
+) -> String {
     let mut scenarios = scenarios.to_vec();
     scenarios.sort_by_key(|(_, summary)| sign(summary.standing()) != "x");
-    let tally = Tally::of(scenarios.iter().map(|(_, summary)| *summary));
     // There are four lists. The fifth share is for the text around them.
     let share = room / 5;
-    let mut text = format!("## whitewater: {}\n", tally.line().to_string().trim());
-    text += &failures(&scenarios, groups, share);
+    let mut text = format!("## whitewater: {head}\n");
+    text += &failures(problems, &scenarios, groups, share);
     text += &stood(&scenarios, share);
     text += &measures(&scenarios, share);
     if text.len() <= room { text } else { String::new() }
@@ -72,12 +93,18 @@ fn sign(standing: Standing) -> &'static str {
     }
 }
 
-fn failures(scenarios: &[(&Subject, &Summary)], groups: &[Group], room: usize) -> String {
+fn failures(
+    problems: Vec<Kind>,
+    scenarios: &[(&Subject, &Summary)],
+    groups: &[Group],
+    room: usize,
+) -> String {
     let of = |(subject, summary): &(&Subject, &Summary)| {
         let kinds = kinds(subject, summary, groups).into_iter();
         kinds.map(|kind| (subject.name.clone(), kind)).collect::<Vec<(String, Kind)>>()
     };
-    let all: Vec<(String, Kind)> = scenarios.iter().flat_map(of).collect();
+    let problems = problems.into_iter().map(|problem| (String::new(), problem));
+    let all: Vec<(String, Kind)> = scenarios.iter().flat_map(of).chain(problems).collect();
     if all.is_empty() {
         return String::new();
     }
@@ -90,9 +117,11 @@ fn failures(scenarios: &[(&Subject, &Summary)], groups: &[Group], room: usize) -
     };
     let (table, left) = table(&head, told.iter().map(row), room);
     let left = more(left + all.len() - told.len(), "kind");
-    let (lines, unsaid) = fitting(told.iter().map(|(_, kind)| printable(&kind.replay) + "\n"), room);
+    let commands = told.iter().filter_map(|(_, kind)| kind.replay.as_ref());
+    let (lines, unsaid) = fitting(commands.map(|command| printable(command) + "\n"), room);
+    let lines = if lines.is_empty() { lines } else { format!("\nTo repeat it:\n\n```sh\n{lines}```\n") };
     let unsaid = more(unsaid, "line");
-    format!("\n### What went wrong\n\n{table}{left}\nTo repeat it:\n\n```sh\n{lines}```\n{unsaid}")
+    format!("\n### What went wrong\n\n{table}{left}{lines}{unsaid}")
 }
 
 fn measures(scenarios: &[(&Subject, &Summary)], room: usize) -> String {

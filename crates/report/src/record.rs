@@ -1,24 +1,13 @@
-//! The results of a campaign, with everything that is needed to merge them with others. It is written as the JSON
-//! document of the campaign.
-//!
-//! Equal results give equal bytes, for any number of threads, and also if they were merged from shards. The document
-//! contains the scenarios, so that results of different campaigns are not merged by mistake. `restore` reads it back.
+//! The results of a campaign, with everything that is needed to merge them with others.
 
-use crate::campaign::{FORMAT, KindJson, VERSION, kind};
 use crate::caught::{Earlier, Fate, Hung};
-use crate::exact::Exact;
-use crate::failure::Shown;
-use crate::histograms::{HistogramJson, PerRunJson};
-use crate::json::{End, Env, Scenario, scenario};
 use crate::subject::Subject;
-use crate::tagged::document;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use whitewater_campaign::group::Group;
 use whitewater_campaign::shard::Shard;
-use whitewater_campaign::summary::{Limit, Summary};
+use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
-use whitewater_sim::plan::Bound;
 
 /// The results of a campaign.
 #[derive(Clone, Debug)]
@@ -57,6 +46,11 @@ impl Shards {
         Self { of: shard.of(), done: [shard.number()].into() }
     }
 
+    /// The shard, if exactly one is present.
+    pub(crate) fn only(&self) -> Option<Shard> {
+        Shard::new(*self.done.first().filter(|_| self.done.len() == 1)?, self.of)
+    }
+
     /// The shards that are missing, in order.
     pub fn missing(&self) -> impl Iterator<Item = u64> {
         (1..=self.of).filter(|number| !self.done.contains(number))
@@ -67,79 +61,6 @@ impl Shards {
     pub fn are_complete(&self) -> bool {
         self.missing().next().is_none()
     }
-}
-
-/// The document of a campaign. `restore` checks its format and version before it reads the rest.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct DocumentJson {
-    #[serde(skip_deserializing)]
-    format: &'static str,
-    #[serde(skip_deserializing)]
-    version: u32,
-    pub(crate) asked: AskedJson,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) shards: Option<Shards>,
-    pub(crate) scenarios: Vec<ScenarioJson>,
-    pub(crate) kinds: Vec<KindJson>,
-    pub(crate) earlier: Vec<EarlierJson>,
-    pub(crate) hung: Vec<HungJson>,
-    #[serde(flatten, skip_deserializing)]
-    end: Option<End>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct AskedJson {
-    pub(crate) system: Option<String>,
-    pub(crate) bug: Option<String>,
-    pub(crate) settings: Vec<String>,
-    pub(crate) stop_early: bool,
-    pub(crate) keep_going: usize,
-    pub(crate) timed: bool,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct ScenarioJson {
-    pub(crate) shown: String,
-    #[serde(flatten)]
-    pub(crate) scenario: Scenario,
-    pub(crate) wanted: Exact<u128>,
-    pub(crate) repeated: u64,
-    pub(crate) failing: Vec<Exact>,
-    pub(crate) missed: Vec<MissedJson>,
-    pub(crate) bounds: Vec<BoundJson>,
-    pub(crate) histograms: BTreeMap<String, HistogramJson>,
-    pub(crate) per_run: PerRunJson,
-    pub(crate) text: String,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct MissedJson {
-    pub(crate) what: String,
-    pub(crate) runs: u64,
-    pub(crate) first: Exact,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct BoundJson {
-    pub(crate) place: usize,
-    pub(crate) measure: String,
-    pub(crate) percent: u8,
-    pub(crate) at_most: Option<u64>,
-    pub(crate) at_least: Option<u64>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct EarlierJson {
-    pub(crate) capsule: String,
-    pub(crate) property: String,
-    pub(crate) fate: String,
-    pub(crate) why: Option<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct HungJson {
-    pub(crate) scenario: String,
-    pub(crate) seed: Exact,
 }
 
 impl Record {
@@ -154,92 +75,8 @@ impl Record {
         self.earlier.iter().filter(|one| one.fate == Fate::Fails).map(|one| one.property)
     }
 
-    /// The JSON document, with the exit code of the command. `env` adds the values that depend on the machine.
-    #[must_use]
-    pub fn text(&self, exit: u8, env: Option<Env>) -> String {
-        let hung = |hung: &Hung| HungJson { scenario: hung.scenario.clone(), seed: Exact(hung.seed) };
-        document(&DocumentJson {
-            format: FORMAT,
-            version: VERSION,
-            asked: self.asked(),
-            shards: (!self.shards.are_complete()).then(|| self.shards.clone()),
-            scenarios: self.results().into_iter().map(one).collect(),
-            kinds: self.groups.iter().map(kind_by_name).collect(),
-            earlier: self.earlier.iter().map(earlier).collect(),
-            hung: self.hung.iter().map(hung).collect(),
-            end: Some(End::new(&self.summaries, false, exit, env)),
-        })
-    }
-
-    fn asked(&self) -> AskedJson {
-        let asked = self.subjects.first().map(|subject| &subject.asked);
-        AskedJson {
-            system: asked.and_then(|asked| asked.overrides.system.clone()),
-            bug: asked.and_then(|asked| asked.overrides.bug.clone()),
-            settings: asked.map_or_else(Vec::new, |asked| asked.settings.clone()),
-            stop_early: asked.is_some_and(|asked| asked.stop_early),
-            keep_going: self.named,
-            timed: self.timed,
-        }
-    }
-}
-
-fn one((subject, summary): (&Subject, &Summary)) -> ScenarioJson {
-    let missed = summary.missed_by.iter();
-    let missed = missed.map(|(what, found)| MissedJson {
-        what: what.clone(),
-        runs: found.runs,
-        first: Exact(found.seed),
-    });
-    let histograms = summary.measures.iter();
-    let histograms =
-        histograms.map(|(measure, values)| (measure.name().to_owned(), HistogramJson::of(values)));
-    ScenarioJson {
-        shown: subject.name.clone(),
-        scenario: scenario(subject, summary, Shown::Nothing),
-        wanted: Exact(summary.wanted),
-        repeated: summary.repeated,
-        failing: summary.failing.iter().copied().map(Exact).collect(),
-        missed: missed.collect(),
-        bounds: bounds(summary),
-        histograms: histograms.collect(),
-        per_run: PerRunJson::of(&summary.per_run),
-        text: subject.scenario.text().to_owned(),
-    }
-}
-
-fn bounds(summary: &Summary) -> Vec<BoundJson> {
-    let bound = |(&place, limit): (&usize, &Limit)| {
-        let (at_most, at_least) = match limit.bound {
-            Bound::AtMost(most) => (Some(most), None),
-            Bound::AtLeast(least) => (None, Some(least)),
-        };
-        BoundJson {
-            place,
-            measure: limit.measure.name().to_owned(),
-            percent: limit.percent,
-            at_most,
-            at_least,
-        }
-    };
-    summary.bounds.iter().map(bound).collect()
-}
-
-/// A group of failures whose capsule is named relative to the folder of the document.
-fn kind_by_name(group: &Group) -> KindJson {
-    let name = |path: &'_ str| path.rfind(['/', '\\']).map_or(0, |slash| slash + 1);
-    kind(group, group.capsule.as_deref().map(|path| &path[name(path)..]))
-}
-
-fn earlier(earlier: &Earlier) -> EarlierJson {
-    let why = match &earlier.fate {
-        Fate::Refused(why) => Some(why.clone()),
-        Fate::Fails | Fate::Fixed => None,
-    };
-    EarlierJson {
-        capsule: earlier.capsule.clone(),
-        property: earlier.property.name().to_owned(),
-        fate: earlier.fate.name().to_owned(),
-        why,
+    /// The start of the commands in the report.
+    pub(crate) fn program(&self) -> &str {
+        self.subjects.first().map_or("", |subject| &subject.asked.program)
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::exact::Digest;
 use crate::failure::Shown;
+use crate::headline::tested;
 use crate::json::{Scenario, scenario};
 use crate::page::{Page, Style};
 use crate::subject::Subject;
@@ -70,6 +71,12 @@ struct PartingJson {
 }
 
 impl Replayed<'_> {
+    /// The line that names the system.
+    #[must_use]
+    pub fn system(&self) -> Page {
+        tested(self.subject)
+    }
+
     /// The lines that say if both runs are the same.
     #[must_use]
     pub fn page(&self) -> Page {

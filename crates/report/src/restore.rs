@@ -6,21 +6,23 @@
 use crate::administered::OutcomesJson;
 use crate::campaign::{FORMAT, KindJson, VERSION};
 use crate::caught::{Earlier, Fate, Hung};
+use crate::checksum::is_intact;
+use crate::document::{BoundJson, DocumentJson, EarlierJson, HungJson, MissedJson, ScenarioJson};
 use crate::histograms::HistogramJson;
 use crate::json::{DifferenceJson, ExpectationJson, Failure, FoundJson, MeasuredJson, TotalsJson};
 use crate::measures::Quantiles;
-use crate::record::{
-    BoundJson, DocumentJson, EarlierJson, HungJson, MissedJson, Record, ScenarioJson, Shards,
-};
-use crate::subject::{Asked, Subject};
+use crate::record::{Record, Shards};
+use crate::result::{Status, TestReport};
+use crate::subject::{Asked, Subject, with_external};
 use crate::why::{LineJson, line_of};
-use crate::words::printable;
+use crate::words::{grouped, printable};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::group::{Group, Smaller};
 use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{Expectation, Found, Limit, Summary, Totals};
 use whitewater_campaign::trail::known;
 use whitewater_campaign::twice::Difference;
@@ -30,7 +32,7 @@ use whitewater_check::property::Property;
 use whitewater_sim::administered::{Orders, Outcomes};
 use whitewater_sim::family::Family;
 use whitewater_sim::measure::{Histogram, Measure};
-use whitewater_sim::plan::Bound;
+use whitewater_sim::plan::{Bound, PROGRAM};
 use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::{Measured, Verdict};
 
@@ -47,24 +49,79 @@ struct Head {
 ///
 /// Returns an error if the text is not the document of a campaign, has another version, or contradicts itself.
 pub fn restore(text: &str, program: &str, place: impl Fn(&str) -> String) -> Result<Record, String> {
+    let TestReport { mut record, interrupted, .. } = restore_report(text, program, place)?;
+    if interrupted && record.timed {
+        // Nothing else in a record shows that a time limit was not reached.
+        record.shards.done.clear();
+    }
+    Ok(record)
+}
+
+/// Like [`restore`], with everything else that the document says about the result.
+///
+/// # Errors
+///
+/// As [`restore`], which includes a document that does not match its checksum.
+pub fn restore_report(
+    text: &str,
+    program: &str,
+    place: impl Fn(&str) -> String,
+) -> Result<TestReport, String> {
     let mut value: Value = serde_json::from_str(text).map_err(|error| format!("not a report: {error}"))?;
-    tame(&mut value);
     if let Some(why) = strange(&value) {
         return Err(why);
     }
+    if !is_intact(&value) {
+        return Err("its checksum does not match, so it was damaged or edited".to_owned());
+    }
+    tame(&mut value);
+    let interrupted = value["exit"] == Status::Interrupted.exit_code()
+        || value["result"]["status"] == Status::Interrupted.name();
     let document = serde_path_to_error::deserialize(value);
-    let document: DocumentJson = document.map_err(|error| format!("invalid report: {error}"))?;
+    let mut document: DocumentJson = document.map_err(|error| format!("invalid report: {error}"))?;
+    let identity = document.identity.take();
+    let evidence = document
+        .earlier
+        .iter()
+        .filter_map(|one| Some((one.capsule.clone(), one.evidence.clone()?)))
+        .collect();
+    let skipped: Option<Vec<u128>> = document.scenarios.iter().map(|one| Some(one.skipped_runs?.0)).collect();
+    let record = record(document, program, place)?;
+    let report = match skipped {
+        Some(skipped) => TestReport::counted(record, skipped),
+        None => record.into(),
+    };
+    Ok(TestReport { interrupted, identity, evidence, ..report })
+}
+
+fn checked(shards: Shards) -> Result<Shards, String> {
+    let Shards { of, done } = &shards;
+    if *of > Shard::MAX_COUNT {
+        Err(format!("it is one of {} shards, and the limit is {}", grouped(*of), grouped(Shard::MAX_COUNT)))
+    } else if *of == 0 || done.iter().any(|number| Shard::new(*number, *of).is_none()) {
+        Err(format!("invalid report: its shard numbers are not from 1 to {of}"))
+    } else {
+        Ok(shards)
+    }
+}
+
+fn record(document: DocumentJson, program: &str, place: impl Fn(&str) -> String) -> Result<Record, String> {
     let DocumentJson { asked, shards, scenarios, kinds, earlier, hung, .. } = document;
+    // Older documents name an external program only in their failures.
+    let in_failure =
+        kinds.first().filter(|_| asked.system.as_deref() == Some(PROGRAM)).map(|kind| &kind.system);
+    let external = asked.program.as_ref().or(in_failure);
+    let program = external.map_or_else(|| program.to_owned(), |command| with_external(program, command));
     let overrides = Overrides { system: asked.system, bug: asked.bug };
     let (settings, stop_early) = (asked.settings, asked.stop_early);
-    let whom = Asked { program: program.to_owned(), overrides, settings, stop_early, judge: false };
+    let whom = Asked { program, overrides, settings, stop_early, judge: false };
     let mut record = Record {
         subjects: Vec::new(),
         summaries: Vec::new(),
         groups: kinds.into_iter().map(|kind| group(kind, &place)).collect::<Result<_, _>>()?,
         earlier: earlier.into_iter().map(|one| failed_before(one, &place)).collect::<Result<_, _>>()?,
         hung: hung.into_iter().map(hung_up).collect(),
-        shards: shards.unwrap_or_else(|| Shards { of: 1, done: [1].into() }),
+        shards: checked(shards.unwrap_or_else(|| Shards::one(Shard::WHOLE)))?,
         named: asked.keep_going,
         timed: asked.timed,
     };
@@ -114,6 +171,7 @@ fn scenario(document: ScenarioJson, asked: &Asked) -> Result<(Subject, Summary),
     let subject = Subject { name, file, scenario, seeds, fixed: json.seeds.own, asked };
     let mut summary = Summary::new(seeds);
     summary.wanted = document.wanted.0;
+    summary.skip_runs(document.skipped_runs.map_or(0, |skipped| skipped.0));
     summary.repeated = document.repeated;
     summary.refused = json.skipped;
     summary.nodes = json.nodes.unwrap_or(summary.nodes);

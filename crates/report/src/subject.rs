@@ -1,5 +1,7 @@
 //! The scenario that a report is about, as the user asked for it, and the commands that repeat its runs.
 
+use crate::words::printable;
+use std::fmt;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_sim::plan::{PROGRAM, TimelineAct};
@@ -25,7 +27,7 @@ pub struct Subject {
 /// The arguments of the command that affect a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Asked {
-    /// The name of the program.
+    /// The start of every command that a report shows: the name of this executable, and `--program` if it was given.
     pub program: String,
     /// The system and the bug, if the user gave them.
     pub overrides: Overrides,
@@ -37,7 +39,57 @@ pub struct Asked {
     pub judge: bool,
 }
 
+/// The option that names an external program, as it stands in [`Asked::program`].
+const PROGRAM_OPTION: &str = " --program ";
+
+/// The start of a command line that tests the external program `command`, in place of any other.
+#[must_use]
+pub fn with_external(program: &str, command: &str) -> String {
+    let executable = program.split_once(PROGRAM_OPTION).map_or(program, |(executable, _)| executable);
+    format!("{executable}{PROGRAM_OPTION}{}", shlex::try_quote(command).unwrap_or(command.into()))
+}
+
+impl Asked {
+    /// The command that starts the external program, if one is tested.
+    pub(crate) fn external(&self) -> Option<String> {
+        shlex::split(self.program.split_once(PROGRAM_OPTION)?.1)?.pop()
+    }
+}
+
+/// The system that runs a scenario.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Tested {
+    /// The name of the system, or the command of an external program.
+    pub(crate) system: String,
+    /// The planted bug.
+    pub(crate) bug: Option<String>,
+    is_external: bool,
+}
+
+impl fmt::Display for Tested {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match printable(&self.system).as_str() {
+            command if self.is_external => write!(f, "program `{command}`")?,
+            "whitewater" => f.write_str("built-in Raft")?,
+            name => f.write_str(name)?,
+        }
+        self.bug.iter().try_for_each(|bug| write!(f, " (bug: {})", printable(bug)))
+    }
+}
+
 impl Subject {
+    /// The system that runs this scenario.
+    pub(crate) fn tested(&self) -> Tested {
+        let mut plan = self.scenario.plan(self.seeds.first());
+        self.asked.overrides.apply(&mut plan);
+        let external = self.asked.external().filter(|_| plan.system.name == PROGRAM);
+        Tested {
+            is_external: external.is_some(),
+            system: external.unwrap_or(plan.system.name),
+            bug: plan.system.bug,
+        }
+    }
+
     /// The command that repeats the run of `seed`, with `tail` at its end.
     #[must_use]
     pub fn repeat(&self, seed: u64, tail: &str) -> String {

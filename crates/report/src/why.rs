@@ -1,7 +1,7 @@
 //! Shows the explanation of a failing run, as text and as JSON.
 
 use crate::exact::{Digest, Exact};
-use crate::headline::{fact_line, headline, replay};
+use crate::headline::{fact_line, headline, replay, tested};
 use crate::page::{Page, Style};
 use crate::shrunk::{needed, smaller_than};
 use crate::subject::Subject;
@@ -35,6 +35,8 @@ pub struct Why<'a> {
 struct Told {
     name: String,
     file: String,
+    system: String,
+    bug: Option<String>,
     seed: Exact,
     digest: Digest,
     property: Option<&'static str>,
@@ -60,7 +62,8 @@ impl Why<'_> {
     /// The result and the explanation as text, with the command that runs it again.
     #[must_use]
     pub fn page(&self) -> Page {
-        let mut page = told(self.verdict, self.story);
+        let mut page = tested(self.subject);
+        page.append(told(self.verdict, self.story));
         if is_well(self.verdict) {
             return page;
         }
@@ -87,6 +90,8 @@ impl Why<'_> {
         Told {
             name: self.subject.name.clone(),
             file: self.subject.file.clone(),
+            system: self.verdict.system.clone(),
+            bug: self.verdict.bug.clone(),
             seed: Exact(self.verdict.seed),
             digest: Digest(self.verdict.digest),
             property: found.map(|finding| finding.property.name()),

@@ -73,7 +73,8 @@ fn a_stall_leaves_a_capsule_as_well() {
 #[test]
 fn an_expectation_that_one_run_does_not_meet() {
     let message = heard(&story("unmet", r#""expect": [{ "committed_at_least": 1000000 }]"#));
-    assert!(message.contains("60 of 60 seeds do not meet") && message.ends_with("--seed 1\n"), "{message}");
+    assert!(message.contains("60 of 60 seeds do not meet") && message.contains(", seed 1\n"), "{message}");
+    assert!(message.contains(&format!("replay mine replay {CAPSULES}/progress-")), "{message}");
 }
 
 #[test]

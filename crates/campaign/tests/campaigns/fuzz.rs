@@ -174,13 +174,14 @@ fn failures_are_grouped_and_the_smallest_has_a_capsule() {
     let summary = &results.summaries[0];
     assert_eq!((summary.violated, summary.unmet, summary.held), (9, 9, 72));
     assert_eq!(summary.failing, [3, 7, 13].into(), "the lowest three are named");
-    let [group] = &results.groups[..] else { panic!("one kind: {:?}", results.groups) };
+    let [group, unmet] = &results.groups[..] else { panic!("two kinds: {:?}", results.groups) };
+    assert_eq!((unmet.is_unmet_expectation(), unmet.runs, unmet.seed), (true, 9, 7));
     assert_eq!((group.property, group.runs, group.seed, group.step), (Property::LogMatching, 9, 3, 2));
     assert_eq!((group.scenario.as_str(), group.bug.as_deref()), ("1..90.json", Some("a-bug")));
     assert_eq!(group.facts, ["a fact"]);
-    assert_eq!(*shelf.failed.lock().unwrap(), (3..90).step_by(10).collect());
+    assert_eq!(*shelf.failed.lock().unwrap(), (3..90).step_by(10).chain((7..90).step_by(10)).collect());
     let kept = shelf.kept.lock().unwrap();
-    let [(name, text)] = &kept.iter().collect::<Vec<_>>()[..] else { panic!("one capsule: {kept:?}") };
+    let [(name, text), _] = &kept.iter().collect::<Vec<_>>()[..] else { panic!("two capsules: {kept:?}") };
     assert_eq!(group.capsule, Some(format!("shelf/{name}")));
     let capsule = Scenario::parse(name, text).expect("a capsule is a scenario");
     let found = capsule.found().expect("and says what was found");

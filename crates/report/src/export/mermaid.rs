@@ -18,7 +18,7 @@ pub fn diagram(run: &Shown<'_>) -> String {
     let mut text = format!("{WRAP}sequenceDiagram\n");
     (0..run.film.nodes()).map(NodeId).for_each(|node| text += &format!("    participant {node}\n"));
     rows(run).into_iter().for_each(|(_, row)| text += &format!("    {row}\n"));
-    text
+    text + &format!("    %% {}\n", plain(&run.subject.tested().to_string()))
 }
 
 /// The messages and the lines of the explanation, each with the position in the trace that decides its place.

@@ -41,7 +41,12 @@ pub fn picture(run: &Shown<'_>) -> String {
         w = grid.width
     );
     // Screen readers use the title as the name of the picture only if it is the first child element.
-    svg += &format!("<title>{}, seed {}</title>\n", escaped(&run.subject.name), run.verdict.seed);
+    svg += &format!(
+        "<title>{}, seed {}, {}</title>\n",
+        escaped(&run.subject.name),
+        run.verdict.seed,
+        escaped(&run.subject.tested().to_string())
+    );
     svg += &format!("<style>{STYLE}</style>\n");
     svg += &format!("<rect class=\"ground\" width=\"{}\" height=\"{height}\"/>\n", grid.width);
     (0..run.film.nodes()).map(NodeId).for_each(|node| svg += &grid.lane(run.film, node));
