@@ -1,101 +1,212 @@
-//! Replays the capsules of earlier campaigns before a new campaign starts.
+//! Retries the saved failures of a campaign's scenarios, systems and bugs before the campaign starts.
 //!
-//! Only capsules that the new campaign could have found are replayed: those of its scenarios, systems and bugs.
+//! A shrunk capsule ends right after its violation and scripts every event, so an unrelated change can make it pass
+//! while the bug remains. It counts as no longer reproducing only after every [`Attempt`] has passed.
 
-use crate::files::{Found, find, read};
+use crate::capsule_store::{Protected, Size, file_name};
+use crate::files::{find, read};
 use crate::folder::Folder;
-use crate::hunt::hunt;
-use crate::pace::Pace;
-use crate::rows::Row;
+use crate::rerun::{Rerun, rerun};
 use crate::say;
-use crate::systems::find_system;
+use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::batch::Overrides;
-use whitewater_campaign::fuzz::{Fuzz, How, Job, Records, Results};
-use whitewater_campaign::group::Group;
+use whitewater_campaign::capsule::single_run;
+use whitewater_campaign::fuzz::{How, Job};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_campaign::shard::Shard;
-use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
 use whitewater_report::caught::{Earlier, Fate};
+use whitewater_sim::scenario::duration::Shown;
+use whitewater_sim::scenario::found::Found;
+use whitewater_sim::scenario::set::Setting;
 use whitewater_sim::scenario::{Scenario, Seeds};
-use whitewater_systems::Listed;
+
+/// A way to reproduce a saved failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Attempt {
+    /// The capsule as it is.
+    Recorded,
+    /// The capsule for twice as long, and for at least one more election timeout.
+    Extended,
+    /// The seed that found the failure, in the current scenario.
+    OriginalSeed,
+}
+
+/// The result for a saved failure.
+pub(crate) struct Retried {
+    pub(crate) result: Earlier,
+    /// The runs that the result rests on.
+    pub(crate) evidence: Option<String>,
+    /// Set unless the capsule itself is known not to reproduce.
+    pub(crate) protected: Option<Protected>,
+}
 
 /// A capsule from the folder.
-struct Capsule {
-    path: PathBuf,
-    property: Property,
+struct Saved<'a> {
+    found: Found,
+    size: Size,
+    /// The run of the capsule.
     job: Job,
+    /// The scenario that it came from.
+    origin: &'a Job,
 }
 
-/// Ignores all reports, because the capsules exist already.
-struct Nothing;
-
-impl Records for Nothing {
-    fn capsule(&self, name: &str, _: &str) -> std::io::Result<String> {
-        Ok(name.to_owned())
-    }
-
-    fn begins(&self, _: usize, _: &Job, _: u64) {}
-
-    fn failed(&self, _: &Group) {}
-}
-
-/// Replays the capsules that belong to these rows, and returns the result of each.
-pub(crate) fn run_again(
-    folder: &Folder,
-    rows: &[Row<'_>],
-    systems: &[Listed],
-    how: How,
-    stop: &AtomicBool,
-) -> Vec<Earlier> {
+/// Retries the capsules that a campaign of these jobs could have written. The results are sorted by name.
+pub(crate) fn retry(folder: &Folder, jobs: &[Job], how: How, stop: &AtomicBool) -> Vec<Retried> {
     let files = find(&[folder.failures()]).found;
-    let capsules: Vec<Capsule> =
-        files.into_iter().filter_map(|Found { path, .. }| capsule(path, rows, systems)).collect();
-    let (can, cannot): (Vec<Capsule>, Vec<Capsule>) =
-        capsules.into_iter().partition(|capsule| capsule.job.batch().refusal().is_none());
-    let jobs: Vec<Job> = can.iter().map(|capsule| capsule.job.clone()).collect();
-    let how = How { shard: Shard::WHOLE, threads: how.threads.min(jobs.len()), ..how };
-    let (Results { summaries, .. }, hung) =
-        hunt(Fuzz::start(jobs, how, Arc::new(Nothing)), stop, None, Pace::silent(), &mut ());
-    let mut earlier: Vec<Earlier> = Vec::new();
-    for (place, (capsule, summary)) in can.iter().zip(&summaries).enumerate() {
-        let hung = hung.iter().any(|post| post.job == place);
-        earlier.extend(fate(capsule, summary, hung).map(|fate| told(capsule, fate)));
+    let mut open: Vec<Saved<'_>> = files.iter().filter_map(|file| Saved::read(&file.path, jobs)).collect();
+    let mut results = Vec::new();
+    for attempt in [Attempt::Recorded, Attempt::Extended, Attempt::OriginalSeed] {
+        let jobs: Vec<Option<Job>> = open.iter().map(|saved| saved.job(attempt)).collect();
+        let mut runs = rerun(&jobs.iter().flatten().cloned().collect::<Vec<_>>(), how, stop).into_iter();
+        for (saved, job) in std::mem::take(&mut open).into_iter().zip(jobs) {
+            match job.and_then(|_| saved.judge(attempt, &runs.next()?, folder)) {
+                Some(result) => results.push(result),
+                None => open.push(saved),
+            }
+        }
     }
-    for capsule in &cannot {
-        let why = capsule.job.batch().refusal().map_or(String::new(), |refusal| refusal.0);
-        earlier.push(told(capsule, Fate::Refused(why)));
-    }
-    earlier.sort_by(|a, b| a.capsule.cmp(&b.capsule));
-    earlier
+    results.extend(open.iter().map(Saved::passed));
+    results.sort_by(|a, b| a.result.capsule.cmp(&b.result.capsule));
+    results
 }
 
-/// The result of replaying a capsule. `None` if it was not run.
-fn fate(capsule: &Capsule, summary: &Summary, hung: bool) -> Option<Fate> {
-    match &summary.refused {
-        Some(why) => Some(Fate::Refused(why.clone())),
-        None if hung || is_found(capsule.property, summary) => Some(Fate::Fails),
-        None => (summary.totals.runs > 0).then_some(Fate::Fixed),
+impl<'a> Saved<'a> {
+    fn read(path: &Path, jobs: &'a [Job]) -> Option<Self> {
+        let file = path.display().to_string();
+        let text = read(path).map_err(|why| left_out(&file, &why)).ok()?;
+        let scenario = Scenario::parse(&file, &text).map_err(|errors| left_out(&file, &errors[0])).ok()?;
+        let found = scenario.found()?.clone();
+        let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = scenario.seeds() else { return None };
+        let origin = jobs.iter().find(|job| job.scenario.name() == scenario.name())?;
+        let (recorded, tested) = (scenario.plan(seed).system, origin.batch().plan(seed).system);
+        let is_ours = recorded.name == tested.name
+            && recorded.bugs().collect::<BTreeSet<_>>() == tested.bugs().collect();
+        let (seeds, overrides) = (SeedRange::one(seed), Overrides::default());
+        let job =
+            Job { scenario, file, seeds, overrides, runner: origin.runner, schema: origin.schema.clone() };
+        is_ours.then(|| Self { found, size: Size::of(&text), job, origin })
     }
-}
 
-/// A system that panics has not shown that anything is mended.
-fn is_found(property: Property, summary: &Summary) -> bool {
-    summary.found.contains_key(&property)
-        || summary.found.contains_key(&Property::Panicked)
-        || property == Property::Progress && summary.totals.stalled > 0
-}
+    fn original_seed(&self) -> u64 {
+        self.found.shrunk_from.as_ref().map_or(self.job.seeds.first(), |from| from.seed)
+    }
 
-fn told(capsule: &Capsule, fate: Fate) -> Earlier {
-    Earlier {
-        capsule: capsule.path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
-        path: capsule.path.display().to_string(),
-        property: capsule.property,
-        fate,
+    /// Returns true if the capsule records an unmet expectation of a scenario that has changed since. Editing the
+    /// scenario is one way to correct such a failure, so the old copy must not fail forever.
+    fn is_outdated(&self) -> bool {
+        let plan = |job: &Job| single_run(&job.batch().plan(self.original_seed()));
+        self.found.is_unmet_expectation() && plan(&self.job) != plan(self.origin)
+    }
+
+    /// The run for an attempt, if it applies to this capsule.
+    fn job(&self, attempt: Attempt) -> Option<Job> {
+        let Job { scenario, file, seeds, .. } = &self.job;
+        match attempt {
+            Attempt::Recorded => (!self.is_outdated()).then(|| self.job.clone()),
+            // An expectation is written for a run of the scenario's own length.
+            Attempt::Extended if self.found.is_unmet_expectation() => None,
+            Attempt::Extended => {
+                let plan = scenario.plan(seeds.first());
+                let length = plan.run_for.saturating_add(plan.run_for.max(plan.timing.election_timeout_max));
+                let setting = Setting::parse(&format!("run_for={}", Shown(length))).ok()?;
+                let scenario = Scenario::parse_with(file, scenario.text(), &[setting]).ok()?;
+                Some(Job { scenario, ..self.job.clone() })
+            }
+            Attempt::OriginalSeed => {
+                let is_fixed = matches!(self.origin.scenario.seeds(), Seeds::Fixed(_));
+                let seeds = if is_fixed { self.origin.seeds } else { SeedRange::one(self.original_seed()) };
+                Some(Job { seeds, file: file.clone(), ..self.origin.clone() })
+            }
+        }
+    }
+
+    /// The result after an attempt, or `None` if it is not decided yet.
+    fn judge(&self, attempt: Attempt, run: &Rerun, folder: &Folder) -> Option<Retried> {
+        let summary = &run.summary;
+        let is_same = match self.found.property {
+            _ if self.found.is_unmet_expectation() => summary.unmet > 0,
+            property if property == Property::Progress => summary.totals.stalled > 0,
+            property => summary.found.contains_key(&property),
+        };
+        // A capsule may miss expectations that were meant for another length or for many seeds.
+        let is_unmet = attempt == Attempt::OriginalSeed && summary.unmet > 0;
+        if is_same || is_unmet || summary.violated > 0 {
+            return Some(self.failed(attempt, run, is_same, folder));
+        }
+        let (fate, evidence) = match &summary.refused {
+            _ if run.hung => (Fate::Fails, Some("a step does not return".to_owned())),
+            Some(why) => return Some(self.result(Fate::Refused(why.clone()), None)),
+            None if summary.differing > 0 => (Fate::Fails, Some("two runs of it differ".to_owned())),
+            None if summary.totals.runs == 0 => (Fate::Refused("its run was interrupted".to_owned()), None),
+            None => return None,
+        };
+        Some(Retried { protected: Some(self.protection(&self.job.file)), ..self.result(fate, evidence) })
+    }
+
+    fn failed(&self, attempt: Attempt, run: &Rerun, is_same: bool, folder: &Folder) -> Retried {
+        let recorded = run.capsule.as_ref().and_then(|text| self.record(attempt, text, folder));
+        let (path, property) = recorded.unwrap_or_else(|| (self.job.file.clone(), self.found.property));
+        let what = if is_same { "still reproduces".to_owned() } else { format!("now violates {property}") };
+        let evidence = match attempt {
+            Attempt::Recorded => what,
+            Attempt::Extended => format!("{what} when run past its recorded end"),
+            Attempt::OriginalSeed => format!("{what} with its original seed {}", self.original_seed()),
+        };
+        let protected =
+            (attempt != Attempt::OriginalSeed).then(|| self.protection(&path)).filter(|_| is_same);
+        let result = Earlier { capsule: file_name(&self.job.file), path, property, fate: Fate::Fails };
+        Retried { result, evidence: Some(evidence), protected }
+    }
+
+    /// Stores the capsule of a failed attempt, unless the saved one records the same run. Returns its path and property.
+    fn record(&self, attempt: Attempt, text: &str, folder: &Folder) -> Option<(String, Property)> {
+        let capsule = Scenario::parse("capsule", text).ok()?;
+        let run = |found: &Found| (found.property, found.step, found.digest);
+        let found = capsule.found().filter(|found| run(found) != run(&self.found))?;
+        let text = match attempt {
+            Attempt::OriginalSeed => text.to_owned(),
+            Attempt::Recorded | Attempt::Extended => {
+                let found = Found { shrunk_from: self.found.shrunk_from.clone(), ..found.clone() };
+                capsule.resolved(&capsule.plan(self.job.seeds.first()), Some(&found))
+            }
+        };
+        let name = file_name(&self.job.file);
+        let warn = |error| say(format_args!("warning: cannot save the current run of {name}: {error}"));
+        Some((folder.keep_aside(&name, &text).map_err(warn).ok()?, found.property))
+    }
+
+    /// The result after every attempt has passed.
+    fn passed(&self) -> Retried {
+        let seed = self.original_seed();
+        if self.is_outdated() {
+            return self.result(
+                Fate::Refused(format!("its scenario has changed, and seed {seed} passes now")),
+                None,
+            );
+        }
+        let extended = if self.job(Attempt::Extended).is_some() { ", past its recorded end," } else { "" };
+        self.result(
+            Fate::Fixed,
+            Some(format!(
+                "no longer reproduces (run as recorded{extended} and with its original seed {seed})"
+            )),
+        )
+    }
+
+    fn result(&self, fate: Fate, evidence: Option<String>) -> Retried {
+        let (path, property) = (self.job.file.clone(), self.found.property);
+        Retried {
+            result: Earlier { capsule: file_name(&path), path, property, fate },
+            evidence,
+            protected: None,
+        }
+    }
+
+    fn protection(&self, path: &str) -> Protected {
+        Protected { size: self.size, path: path.to_owned(), is_provisional: false }
     }
 }
 
@@ -105,23 +216,4 @@ fn left_out(file: &str, why: &dyn Display) {
     let why = why.to_string();
     say(format_args!("warning: {file} is left out: it cannot be read as a capsule"));
     say(format_args!("    {}", why.lines().next().unwrap_or_default()));
-}
-
-/// The capsule in a file, if a campaign of these rows could have written it.
-fn capsule(path: PathBuf, rows: &[Row<'_>], systems: &[Listed]) -> Option<Capsule> {
-    let file = path.display().to_string();
-    let text = read(&path).map_err(|why| left_out(&file, &why)).ok()?;
-    let scenario = Scenario::parse(&file, &text).map_err(|mistakes| left_out(&file, &mistakes[0])).ok()?;
-    let property = scenario.found()?.property;
-    let Seeds::Fixed(seed) = scenario.seeds() else { return None };
-    let system = scenario.plan(seed).system;
-    let of = |row: &&Row<'_>| row.subject.scenario.name() == scenario.name();
-    let batch = rows.iter().find(of)?.batch.as_ref().ok()?;
-    let own = batch.plan(batch.seeds.first()).system;
-    if (own.name, own.bug) != (system.name.clone(), system.bug) {
-        return None;
-    }
-    let runner = find_system(&system.name, systems)?;
-    let (seeds, overrides) = (SeedRange::one(seed), Overrides::default());
-    Some(Capsule { path, property, job: Job { scenario, file, seeds, overrides, runner, schema: None } })
 }

@@ -1,7 +1,8 @@
-//! The exit codes of the command. All decisions about them are made here.
+//! The exit codes of the command.
 
 use std::fmt;
 use whitewater_check::property::Property;
+use whitewater_report::result::Status;
 use whitewater_report::totals::Tally;
 
 /// The result of the command, which decides its exit code.
@@ -51,25 +52,13 @@ impl Exit {
     /// then violations, then unmet expectations.
     #[must_use]
     pub fn of(tally: &Tally, interrupted: bool) -> Self {
-        if interrupted {
-            Self::Interrupted
-        } else if tally.differing > 0 {
-            Self::Nondeterministic
-        } else if tally.violated > 0 {
-            Self::Violated
-        } else if tally.unmet > 0 {
-            Self::Unmet
-        } else if tally.scenarios == tally.skipped {
-            Self::NothingRan
-        } else {
-            Self::Held
-        }
+        if interrupted { Self::Interrupted } else { Status::of_scenarios(tally).into() }
     }
 
     /// The result of a run that fails because of this property.
     #[must_use]
     pub fn of_failure(property: Property) -> Self {
-        if property == Property::Progress { Self::Unmet } else { Self::Violated }
+        Status::of_failure(property).into()
     }
 
     /// The result of checking `files` files, `wrong` of which are not valid.
@@ -81,6 +70,20 @@ impl Exit {
             (_, 0) => Self::Held,
             (_, _) => Self::Usage,
         }
+    }
+}
+
+impl From<Status> for Exit {
+    fn from(status: Status) -> Self {
+        let exits = [
+            Self::Held,
+            Self::Violated,
+            Self::Unmet,
+            Self::NothingRan,
+            Self::Nondeterministic,
+            Self::Interrupted,
+        ];
+        exits.into_iter().find(|exit| exit.code() == status.exit_code()).unwrap_or(Self::Internal)
     }
 }
 

@@ -3,30 +3,25 @@
 //! | path | content |
 //! |---|---|
 //! | `failures` | the capsules of all campaigns, one for each group of failures |
+//! | `reproduced` | current recordings of saved failures whose runs have changed |
 //! | `latest` | the report of the last campaign, with copies of its capsules; replaced as a whole |
 //! | `journal` | the seeds that are running |
 //! | `progress` | how far the last campaign is, if it took a while or `--resume` was given |
 
-use crate::files::read_written;
-use crate::journal::Journal;
 use crate::whole::{ready, write};
-use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
-use std::sync::mpsc::Sender;
-use whitewater_campaign::fuzz::{Job, Records};
-use whitewater_campaign::group::Group;
-use whitewater_sim::scenario::{Scenario, Seeds};
+use whitewater_report::caught::Fate;
+use whitewater_report::json::Env;
+use whitewater_report::result::TestReport;
+use whitewater_report::{junit, markdown};
 
 /// The folder of campaigns.
 #[derive(Clone, Debug)]
 pub(crate) struct Folder {
     root: PathBuf,
 }
-
-/// A file of a report: its name and its text.
-pub(crate) type Sheet = (&'static str, String);
 
 impl Folder {
     /// Opens the folder, and creates it if needed.
@@ -61,9 +56,18 @@ impl Folder {
     ///
     /// Returns an error if it cannot be written.
     pub(crate) fn keep(&self, name: &str, text: &str) -> io::Result<String> {
-        let file = self.failures().join(name);
-        write(&file, text)?;
-        Ok(file.display().to_string())
+        store(&self.failures().join(name), text)
+    }
+
+    /// Writes a capsule that must not replace the saved one of the same name, and returns its path.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if it cannot be written.
+    pub(crate) fn keep_aside(&self, name: &str, text: &str) -> io::Result<String> {
+        let folder = self.root.join("reproduced");
+        fs::create_dir_all(&folder)?;
+        store(&folder.join(name), text)
     }
 
     /// Replaces the last report with a new one, and copies its capsules.
@@ -71,7 +75,17 @@ impl Folder {
     /// # Errors
     ///
     /// Returns an error if the report cannot be written. The last report is then still there.
-    pub(crate) fn report(&self, sheets: &[Sheet], capsules: &[PathBuf]) -> io::Result<()> {
+    pub(crate) fn report(&self, report: &TestReport, env: &Env) -> io::Result<()> {
+        let sheets = [
+            ("summary.json", report.document(report.status().exit_code(), None)),
+            ("env.json", env.text()),
+            ("summary.md", markdown::report_within(report, markdown::LARGEST)),
+            ("junit.xml", junit::report(report)),
+        ];
+        let saved = report.record.earlier.iter().filter(|one| one.fate == Fate::Fails).map(|one| &one.path);
+        let found = report.record.groups.iter().filter_map(|group| group.capsule.as_ref());
+        // Reports of older versions have no copies of saved failures.
+        let capsules = saved.map(Path::new).filter(|file| file.exists()).chain(found.map(Path::new));
         let beside = |what: &str| self.root.join(format!(".{what}.{}", std::process::id()));
         let (fresh, old, latest) = (beside("latest"), beside("old"), self.root.join("latest"));
         let place = || {
@@ -95,47 +109,10 @@ impl Folder {
     }
 }
 
-/// Stores the capsules and the journal of a running campaign.
-pub(crate) struct CampaignFiles {
-    /// The folder for capsules, if there is one.
-    pub(crate) folder: Option<Folder>,
-    /// The journal, which records the seed that each thread runs.
-    pub(crate) journal: Option<Journal>,
-    /// The file names of the capsules from earlier campaigns that still fail.
-    pub(crate) known: BTreeSet<String>,
-    /// The channel for new failures.
-    pub(crate) failures: Sender<Group>,
-}
-
-impl Records for CampaignFiles {
-    fn capsule(&self, name: &str, text: &str) -> io::Result<String> {
-        let folder = self.folder.as_ref().ok_or_else(|| io::Error::other("there is no folder for it"))?;
-        let there = folder.failures().join(name);
-        let smaller = |old: &String| size_of(old) <= size_of(text);
-        if self.known.contains(name) && read_written(&there).is_ok_and(|old| smaller(&old)) {
-            return Ok(there.display().to_string());
-        }
-        folder.keep(name, text)
-    }
-
-    fn begins(&self, thread: usize, job: &Job, seed: u64) {
-        self.journal.iter().for_each(|journal| journal.begins(thread, &job.file, seed));
-    }
-
-    fn failed(&self, failure: &Group) {
-        // After the results are printed, the channel may be closed.
-        _ = self.failures.send(failure.clone());
-    }
-}
-
-/// The size of a capsule: the step of its finding, then its seed. Any other file counts as larger than every capsule.
-fn size_of(capsule: &str) -> (u64, u64) {
-    let scenario = Scenario::parse("capsule", capsule).ok();
-    let size = scenario.as_ref().and_then(|scenario| match (scenario.found(), scenario.seeds()) {
-        (Some(found), Seeds::Fixed(seed)) => Some((found.step, seed)),
-        _ => None,
-    });
-    size.unwrap_or((u64::MAX, u64::MAX))
+/// Writes a capsule and returns its path.
+fn store(file: &Path, text: &str) -> io::Result<String> {
+    write(file, text)?;
+    Ok(file.display().to_string())
 }
 
 /// The path from `folder` to the schema that the scenario in `file` names.

@@ -10,9 +10,7 @@ use std::env;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use whitewater_campaign::group::Group;
-use whitewater_campaign::summary::Summary;
-use whitewater_report::subject::Subject;
+use whitewater_report::result::TestReport;
 use whitewater_report::{github, markdown};
 
 /// The settings of GitHub Actions. All are empty outside GitHub Actions.
@@ -37,9 +35,13 @@ impl Github {
         }
     }
 
-    /// The annotations for these scenarios.
-    pub(crate) fn annotated(&self, results: &[(&Subject, &Summary)], groups: &[Group]) -> String {
-        github::campaign_at(results, groups, |file| self.below_root(file).unwrap_or_else(|| file.to_owned()))
+    /// The output of `--format github`: the annotations and the result.
+    pub(crate) fn document(&self, report: &TestReport) -> String {
+        self.annotations(report) + &github::result_notice(report)
+    }
+
+    fn annotations(&self, report: &TestReport) -> String {
+        github::report_at(report, |file| self.below_root(file).unwrap_or_else(|| file.to_owned()))
     }
 
     /// The path of a file relative to the root of the repository. `None` if the file is outside. GitHub resolves
@@ -56,21 +58,16 @@ impl Github {
     /// # Errors
     ///
     /// Prints a message and returns an exit code if something cannot be written.
-    pub(crate) fn tell(
-        &self,
-        taken: bool,
-        results: &[(&Subject, &Summary)],
-        groups: &[Group],
-    ) -> Result<(), Exit> {
+    pub(crate) fn tell(&self, taken: bool, report: &TestReport) -> Result<(), Exit> {
         if self.annotations && !taken {
             let mut output = Output::open(None, Color::Never)?;
-            output.text(&self.annotated(results, groups));
+            output.text(&self.annotations(report));
             output.finish()?;
         }
         let Some(file) = &self.summary else { return Ok(()) };
         let there = fs::metadata(file).map_or(0, |metadata| metadata.len());
         let room = markdown::LARGEST.saturating_sub(usize::try_from(there).unwrap_or(usize::MAX));
-        let text = markdown::campaign_within(results, groups, room);
+        let text = markdown::report_within(report, room);
         add(file, &text).map_err(|error| verdict_on(&file.display().to_string(), &error))
     }
 }

@@ -44,13 +44,11 @@ pub(crate) fn hunt(
     let mut hung = Vec::new();
     let (mut noted, mut ends) = (Instant::now(), false);
     loop {
+        let mut paused = false;
         while !fuzz.is_over() {
             thread::park_timeout(TICK);
             let now = Instant::now();
             ends |= deadline.is_some_and(|deadline| now >= deadline);
-            if ends || now.duration_since(noted) >= BETWEEN_NOTES {
-                fuzz.stop();
-            }
             if stop.load(Ordering::Relaxed) {
                 ends = true;
                 fuzz.leave();
@@ -59,15 +57,16 @@ pub(crate) fn hunt(
             pace.tell(&fuzz.progress(), now);
             let posts = fuzz.posts();
             hung = moved.hung(&posts, now);
-            if !hung.is_empty() {
-                ends = true;
+            // A slow step only pauses the campaign: if it returns after all, the remaining seeds must still run.
+            paused |= !hung.is_empty() || now.duration_since(noted) >= BETWEEN_NOTES;
+            if ends || paused {
                 fuzz.stop();
-                if posts.iter().flatten().count() == hung.len() {
-                    break;
-                }
+            }
+            if !hung.is_empty() && posts.iter().flatten().count() == hung.len() {
+                break;
             }
         }
-        if ends || noted.elapsed() < BETWEEN_NOTES {
+        if ends || !paused || !fuzz.is_over() {
             break;
         }
         meanwhile.note(&fuzz.so_far());

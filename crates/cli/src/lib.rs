@@ -20,11 +20,11 @@
 //! | `why`; `shrink` | `why`; `shrink` |
 //! | `report`, `export` | `report`, `export`, `filmed` |
 //! | Selecting one run of a file, for these five commands | `one` |
-//! | `fuzz` | `fuzz`, `hunt`, `pace`, `earlier`, `resume` |
+//! | `fuzz` | `fuzz`, `hunt`, `pace`, `campaign_state`, `earlier`, `rerun`, `identity`, `resume` |
 //! | `merge` | `merge` |
 //! | `explore` | `explore` |
 //! | Printing the results of a campaign | `told` |
-//! | The folder of campaigns | `folder`, `journal` |
+//! | The folder of campaigns | `folder`, `campaign_files`, `capsule_store`, `journal` |
 //! | `zoo` | `zoo` |
 //! | `judge` | `judge` |
 //! | `check`, `new`, `init`, `list` | `check`, `conform`, `new`, `init`, `list`, `faults` |
@@ -36,6 +36,9 @@
 //! Only this crate prints to the terminal and reads the real time.
 
 mod args;
+mod campaign_files;
+mod campaign_state;
+mod capsule_store;
 mod check;
 mod choices;
 mod complete;
@@ -54,6 +57,7 @@ mod folder;
 mod fuzz;
 mod github;
 mod hunt;
+mod identity;
 mod init;
 mod interrupt;
 mod journal;
@@ -73,6 +77,7 @@ mod program;
 mod progress;
 mod replay;
 mod report;
+mod rerun;
 mod resume;
 mod rows;
 mod run;
@@ -139,6 +144,11 @@ fn parse(args: impl IntoIterator<Item = OsString>, systems: &[Listed]) -> Result
 
 /// Adds the program that the user has named to the systems.
 fn prepare(mut asked: Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
+    if let Command::Fuzz(fuzz) = &asked.args.command
+        && fuzz.shard.is_some()
+    {
+        campaign_files::invalidate_shard(fuzz, &asked.program);
+    }
     match program::add(&mut asked, systems) {
         Ok(Some(systems)) => {
             let exit = obey(&asked, &systems, stop);

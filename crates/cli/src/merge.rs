@@ -1,35 +1,38 @@
 //! `merge`: merges the reports of a campaign's shards into one.
 
 use crate::args::{Common, Merge};
+use crate::capsule_store::{Size, file_name};
 use crate::exit::Exit;
 use crate::files::{files_below, read_written};
 use crate::folder::{Folder, schema_from};
-use crate::fuzz::{env, exit};
 use crate::output::{Output, verdict_on};
 use crate::say;
-use crate::told::Told;
+use crate::told::{Told, env};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
-use whitewater_report::merged::merged_as_read;
+use whitewater_report::caught::Fate;
+use whitewater_report::merged::merged_reports;
 use whitewater_report::record::Record;
-use whitewater_report::restore::restore;
+use whitewater_report::restore::restore_report;
+use whitewater_report::result::TestReport;
 use whitewater_sim::scenario::Scenario;
 
 /// Runs the command `merge`.
 pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
     let began = Instant::now();
     let files = merge.shards.iter().flat_map(|place| summaries(place));
-    let mut record = match merged_as_read(files.map(|file| read(&file, program))) {
-        Ok(record) => record,
+    let warn = |doubt| say(format_args!("warning: {doubt}"));
+    let mut report = match merged_reports(files.map(|file| read(&file, program)), warn) {
+        Ok(report) => report,
         Err(why) => {
             say(format_args!("error: {why}"));
             return Exit::Usage;
         }
     };
-    let (of, missing) = (record.shards.of, record.shards.missing().next());
-    if let Some(first) = missing {
-        let all = ranges(record.shards.missing());
-        say(format_args!("error: the campaign is not complete: of {of} shards these are missing: {all}"));
+    let shards = &report.record.shards;
+    if let Some(first) = shards.missing().next() {
+        let (of, all) = (shards.of, ranges(shards.missing()));
+        say(format_args!("error: of {of} shards, these are missing or incomplete: {all}"));
         say(format_args!(
             "help: run the same campaign with `--shard {first}/{of}` and a `--report-dir` of its own, and merge again"
         ));
@@ -38,14 +41,17 @@ pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
         Ok(output) => output,
         Err(exit) => return exit,
     };
-    let exit = exit(&record, false);
-    let exit = if exit == Exit::Held && missing.is_some() { Exit::Unmet } else { exit };
-    let root = &merge.folder.report_dir;
-    let folder = Folder::open(root).inspect(|folder| take_over(&mut record, folder));
-    let told = Told { record: &record, common, format: merge.results.format, exit, env: env(1, began) };
-    let reported = folder.and_then(|folder| told.report(&folder));
-    let reported = reported.map_err(|error| verdict_on(&root.display().to_string(), &error));
-    told.print(output).and(reported).err().unwrap_or(exit)
+    let (root, env) = (&merge.folder.report_dir, env(1, began));
+    let written = Folder::open(root).and_then(|folder| {
+        take_over(&mut report.record, &folder);
+        folder.report(&report, &env)
+    });
+    let error = written.err().map(|error| verdict_on(&root.display().to_string(), &error));
+    let exit = error.unwrap_or_else(|| report.status().into());
+    Told { report: &report, common, format: merge.results.format, exit, env }
+        .print(output)
+        .err()
+        .unwrap_or(exit)
 }
 
 /// The text of a capsule with the path to this schema, seen from its new folder.
@@ -84,31 +90,47 @@ fn summaries(place: &Path) -> Vec<PathBuf> {
 }
 
 /// The record in a file, with the name of its folder.
-fn read(file: &Path, program: &str) -> Result<(String, Record), String> {
+fn read(file: &Path, program: &str) -> Result<(String, TestReport), String> {
     let name = file.parent().unwrap_or(file).display().to_string();
     let text = read_written(file);
     let text = text.map_err(|error| format!("{} cannot be read: {error}", file.display()))?;
     let beside = |capsule: &str| file.with_file_name("failures").join(capsule).display().to_string();
-    let record = restore(&text, program, beside).map_err(|why| format!("{}: {why}", file.display()))?;
+    let record =
+        restore_report(&text, program, beside).map_err(|why| format!("{}: {why}", file.display()))?;
     Ok((name, record))
 }
 
 /// Copies the capsules of a record into a folder. If a capsule cannot be copied, prints a warning and removes its path
 /// from the record.
 fn take_over(record: &mut Record, folder: &Folder) {
-    let Record { subjects, groups, .. } = record;
-    for group in groups {
-        let Some(from) = group.capsule.take().map(PathBuf::from) else { continue };
-        let name = from.file_name().unwrap_or_default().to_string_lossy();
+    let Record { subjects, groups, earlier, .. } = record;
+    for group in groups.iter_mut() {
         let subject = subjects.iter().find(|subject| subject.file == group.scenario);
         let schema = subject.and_then(|subject| {
             schema_from(&folder.failures(), subject.file.as_ref(), subject.scenario.schema()?)
         });
-        match read_written(&from).and_then(|text| folder.keep(&name, &moved(text, schema))) {
-            Ok(place) => group.capsule = Some(place),
-            Err(error) => say(format_args!("warning: {} could not be copied: {error}", from.display())),
+        group.capsule = group.capsule.take().and_then(|from| copy(&from, schema, folder));
+    }
+    for saved in earlier.iter_mut().filter(|one| one.fate == Fate::Fails) {
+        let mut copies = groups.iter().filter_map(|group| group.capsule.clone());
+        let copied = copies.find(|path| file_name(path) == saved.capsule);
+        if let Some(path) = copied.or_else(|| copy(&saved.path, None, folder)) {
+            saved.path = path;
         }
     }
+}
+
+/// Copies a capsule and returns its new path. `merge` runs nothing, so it must assume that a smaller capsule of the
+/// same name still reproduces.
+fn copy(from: &str, schema: Option<String>, folder: &Folder) -> Option<String> {
+    let name = file_name(from);
+    let copied = read_written(from.as_ref()).map(|text| moved(text, schema)).and_then(|text| {
+        match read_written(&folder.failures().join(&name)) {
+            Ok(saved) if Size::of(&saved) < Size::of(&text) => folder.keep_aside(&name, &text),
+            Ok(_) | Err(_) => folder.keep(&name, &text),
+        }
+    });
+    copied.map_err(|error| say(format_args!("warning: {from} could not be copied: {error}"))).ok()
 }
 
 #[cfg(test)]

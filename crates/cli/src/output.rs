@@ -75,6 +75,11 @@ impl Output {
         self.error.is_some()
     }
 
+    /// Returns true after an error that decides the exit code. A closed pipe does not.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::BrokenPipe)
+    }
+
     /// Ends the output. Returns an exit code if there was an error.
     pub(crate) fn finish(self) -> Result<(), Exit> {
         let Self { place, error, name, .. } = self;

@@ -14,7 +14,8 @@ use whitewater_report::json::{Document, End, end_line, scenario_line};
 use whitewater_report::junit;
 use whitewater_report::line::Columns;
 use whitewater_report::page::Page;
-use whitewater_report::totals::{Tally, repeated, seen, sum};
+use whitewater_report::result::TestReport;
+use whitewater_report::totals::{repeated, seen, sum};
 use whitewater_report::trace::Form;
 
 /// Prints results in order.
@@ -63,9 +64,9 @@ impl<'a> Printer<'a> {
         self.row(summary);
     }
 
-    /// Returns true if the output can no longer be written.
-    pub(crate) fn is_closed(&self) -> bool {
-        self.output.is_closed()
+    /// Returns true if the output could not be written.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.output.has_failed()
     }
 
     fn row(&mut self, summary: &Summary) {
@@ -81,21 +82,21 @@ impl<'a> Printer<'a> {
     }
 
     /// Prints the remaining results and the end.
-    pub(crate) fn finish(mut self, summaries: &[Summary], end: End) -> Result<(), Exit> {
-        for summary in &summaries[self.printed..] {
+    pub(crate) fn finish(mut self, report: &TestReport, end: End) -> Result<(), Exit> {
+        for summary in &report.record.summaries[self.printed..] {
             self.row(summary);
         }
-        let results: Vec<_> = self.rows.iter().map(|row| &row.subject).zip(summaries).collect();
+        let results = report.record.results();
         match self.format {
-            RunFormat::Human => self.output.page(&last_lines(summaries, end.twice, self.talk)),
+            RunFormat::Human => self.output.page(&last_lines(report, end.twice, self.talk)),
             RunFormat::Json => self.output.text(&Document::new(&results, self.shown, end).text()),
             RunFormat::Ndjson => self.output.text(&end_line(end)),
-            RunFormat::Junit => self.output.text(&junit::campaign(&results, &[])),
-            RunFormat::Github => self.output.text(&self.github.annotated(&results, &[])),
+            RunFormat::Junit => self.output.text(&junit::report(report)),
+            RunFormat::Github => self.output.text(&self.github.document(report)),
         }
         let taken = self.format != RunFormat::Human && self.output.is_standard();
         let written = self.output.finish();
-        written.and(self.github.tell(taken, &results, &[]))
+        written.and(self.github.tell(taken, report))
     }
 }
 
@@ -110,7 +111,8 @@ pub(crate) fn shown(trace: Option<Trace>, verbose: bool) -> Shown {
     }
 }
 
-fn last_lines(summaries: &[Summary], twice: bool, talk: Talk) -> Page {
+fn last_lines(report: &TestReport, twice: bool, talk: Talk) -> Page {
+    let summaries = &report.record.summaries;
     let totals = sum(summaries);
     let mut page = Page::new();
     if totals.runs > summaries.len() as u64 && talk > Talk::Quiet || talk == Talk::Verbose {
@@ -122,6 +124,6 @@ fn last_lines(summaries: &[Summary], twice: bool, talk: Talk) -> Page {
     if talk > Talk::Quiet {
         page.append(administered(summaries));
     }
-    page.append(Tally::of(summaries).line());
+    page.append(report.closing_lines());
     page
 }

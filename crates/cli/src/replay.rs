@@ -21,6 +21,7 @@ use whitewater_campaign::why::Story;
 use whitewater_report::entry::{Talk, entry};
 use whitewater_report::line::Columns;
 use whitewater_report::replayed::Replayed as Report;
+use whitewater_report::result::{Status, TestReport};
 use whitewater_report::shrunk::needs;
 use whitewater_report::subject::{Asked, Subject};
 use whitewater_sim::ladder::{Ladder, decode};
@@ -163,6 +164,7 @@ fn print(
                 (false, false) => Talk::Alone,
             };
             output.page(&entry(subject, summary, Columns::of([subject]), shown, talk));
+            output.page(&report.system());
             output.page(&report.page());
         }
         Format::Json => output.text(&report.document(summary, shown, exit.code())),
@@ -170,5 +172,7 @@ fn print(
     }
     let taken = replay.results.format != Format::Human && output.is_standard();
     output.finish()?;
-    common.github.tell(taken, &[(subject, summary)], &[])
+    let result = TestReport::of_scenarios(vec![subject.clone()], vec![summary.clone()]);
+    // A replay that differs from its capsule is not a pass, even if nothing failed in it.
+    if result.status() == Status::Passed { Ok(()) } else { common.github.tell(taken, &result) }
 }

@@ -1,127 +1,69 @@
-//! What a campaign writes down about itself, so that `fuzz --resume` goes on where it was.
-//!
-//! The file has the document of a report. The line before it is a checksum of the programs that ran: results of two versions of
-//! them must not be added up.
+//! The checkpoint from which `fuzz --resume` continues: the document of the campaign so far, with its identity.
 
-use crate::args::Common;
+use crate::capsule_store::file_name;
+use crate::earlier::Retried;
 use crate::files::read_written;
 use crate::folder::Folder;
 use crate::say;
 use crate::whole::write;
-use std::fs::{self, File};
-use std::hash::{DefaultHasher, Hasher};
-use std::io::Read;
-use std::path::PathBuf;
-use whitewater_campaign::fuzz::Begun;
+use std::io::{self, ErrorKind};
 use whitewater_campaign::group::Group;
-use whitewater_campaign::summary::Summary;
-use whitewater_report::merged::of_another_campaign;
+use whitewater_report::caught::Fate;
+use whitewater_report::merged::{conflict, doubt};
 use whitewater_report::record::Record;
-use whitewater_report::restore::restore;
-use whitewater_report::words::grouped;
+use whitewater_report::restore::restore_report;
+use whitewater_report::result::{Status, TestReport};
+use whitewater_sim::plan::PROGRAM;
 
-/// The notes of a running campaign.
-pub(crate) struct Notes<'a> {
-    /// Where they are written, if that works.
-    folder: Option<Folder>,
-    common: &'a Common,
-    /// The campaign without its runs.
-    pub(crate) blank: Record,
-    /// The checksum, if there are notes about this campaign.
-    programs: Option<u64>,
+/// Writes the checkpoint. The results must be those of the first seeds.
+pub(crate) fn save(folder: &Folder, so_far: &TestReport) -> io::Result<()> {
+    write(&folder.progress(), so_far.document(so_far.status().exit_code(), None))
 }
 
-impl<'a> Notes<'a> {
-    /// Notes about a campaign that has not run anything yet.
-    pub(crate) fn new(blank: Record, folder: Option<Folder>, common: &'a Common) -> Self {
-        Self { folder, common, blank, programs: None }
-    }
-
-    /// Returns true if there are notes about this campaign.
-    pub(crate) fn are_kept(&self) -> bool {
-        self.programs.is_some()
-    }
-
-    /// Reads how far this campaign was when its process ended, and its results for earlier failures. If the notes are about
-    /// another campaign, says why they are not used.
-    pub(crate) fn begun_before(&mut self, program: &str) -> Option<Begun> {
-        let folder = self.folder.as_ref()?;
-        let file = folder.progress();
-        let text = read_written(&file).ok()?;
-        let place = |capsule: &str| folder.failures().join(capsule).display().to_string();
-        let (programs, document) = text.split_once('\n').unwrap_or_default();
-        let record = restore(document, program, place).and_then(|record| self.own(record, programs));
-        let file = file.display();
-        match record {
-            Ok(Record { earlier, summaries, groups, .. }) => {
-                self.blank.earlier = earlier;
-                let runs: u64 = summaries.iter().map(|summary| summary.totals.runs).sum();
-                if !self.common.quiet {
-                    say(format_args!("goes on after {} runs, as {file} says", grouped(runs)));
-                }
-                let can_run = |(_, blank): &(Summary, &Summary)| blank.refused.is_none();
-                let summaries = summaries.into_iter().zip(&self.blank.summaries).filter(can_run);
-                Some(Begun { summaries: summaries.map(|(summary, _)| summary).collect(), groups })
-            }
-            Err(why) => {
-                say(format_args!(
-                    "note: starts with the first seed, because {file} is about another campaign: {why}"
-                ));
-                None
-            }
+/// The results in the checkpoint, if they are still true of the campaign `blank`. Says why if they cannot be used.
+pub(crate) fn load(folder: &Folder, blank: &TestReport, saved: &[Retried], program: &str) -> Option<Record> {
+    let file = folder.progress();
+    let place = |capsule: &str| folder.failures().join(capsule).display().to_string();
+    let checkpoint = match read_written(&file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return None,
+        Err(error) => Err(error.to_string()),
+        Ok(text) if is_format_1(&text) => {
+            Err("an older version wrote it, so it cannot be verified".to_owned())
         }
-    }
-
-    /// Returns the record, or why it is not one of this campaign.
-    fn own(&mut self, mut record: Record, programs: &str) -> Result<Record, String> {
-        for (summary, blank) in record.summaries.iter_mut().zip(&self.blank.summaries) {
-            summary.refused.clone_from(&blank.refused);
-        }
-        if record.shards != self.blank.shards {
-            return Err("the shards differ".to_owned());
-        }
-        if let Some(why) = of_another_campaign(&self.blank, &record) {
-            return Err(why);
-        }
-        let now = checksum(self.common);
-        self.programs = Some(now);
-        if programs == format!("{now:016x}") { Ok(record) } else { Err("the program was changed".to_owned()) }
-    }
-
-    /// Writes down how far the campaign is. The results must be those of its first seeds.
-    pub(crate) fn write(&mut self, summaries: &[Summary], groups: &[Group]) {
-        let Some(folder) = &self.folder else { return };
-        let programs = *self.programs.get_or_insert_with(|| checksum(self.common));
-        let text = format!("{programs:016x}\n{}", self.record(summaries, groups).text(0, None));
-        if let Err(error) = write(&folder.progress(), text) {
-            say(format_args!("warning: `fuzz --resume` will not know of this campaign: {error}"));
-            self.folder = None;
-        }
-    }
-
-    /// The campaign with these results of the scenarios that can run.
-    pub(crate) fn record(&self, summaries: &[Summary], groups: &[Group]) -> Record {
-        let mut record = Record { groups: groups.to_vec(), ..self.blank.clone() };
-        let can_run = record.summaries.iter_mut().filter(|summary| summary.refused.is_none());
-        can_run.zip(summaries).for_each(|(place, summary)| place.clone_from(summary));
-        record
-    }
+        Ok(text) => restore_report(&text, program, place),
+    };
+    let note =
+        |why| say(format_args!("note: starting from the first seed, not from {}: {why}", file.display()));
+    checkpoint.and_then(|checkpoint| verified(checkpoint, blank, saved)).map_err(note).ok()
 }
 
-/// A checksum of this program, and of the files in the command that starts the program under test.
-fn checksum(common: &Common) -> u64 {
-    let typed = common.program.as_deref().unwrap_or_default();
-    let words = shlex::split(typed).unwrap_or_default();
-    let files =
-        words.iter().map(PathBuf::from).filter(|file| fs::metadata(file).is_ok_and(|file| file.is_file()));
-    let mut hasher = DefaultHasher::new();
-    hasher.write(typed.as_bytes());
-    for file in std::env::current_exe().into_iter().chain(files) {
-        let Ok(mut file) = File::open(file) else { continue };
-        let mut part = vec![0; 1 << 16];
-        while let Ok(length @ 1..) = file.read(&mut part) {
-            hasher.write(&part[..length]);
-        }
+/// Returns true for a checkpoint that starts with a hash of the executable, and has no identity.
+fn is_format_1(text: &str) -> bool {
+    text.split_once('\n').is_some_and(|(hash, _)| u64::from_str_radix(hash, 16).is_ok())
+}
+
+fn verified(mut checkpoint: TestReport, blank: &TestReport, saved: &[Retried]) -> Result<Record, String> {
+    if checkpoint.record.shards != blank.record.shards {
+        return Err("the shards differ".to_owned());
     }
-    hasher.finish()
+    if let Some(why) = conflict(blank, &checkpoint).or_else(|| doubt(blank, &checkpoint).map(str::to_owned)) {
+        return Err(why);
+    }
+    // The executable is unchanged, so only an external program can differ in a way that the identity misses.
+    if blank.record.subjects.iter().all(|one| one.asked.overrides.system.as_deref() != Some(PROGRAM)) {
+        return Ok(checkpoint.record);
+    }
+    let was_running = std::mem::take(&mut checkpoint.interrupted);
+    let is_finished = !was_running || checkpoint.status() == Status::Passed;
+    let reproduces = |group: &Group| {
+        let name = group.capsule.as_ref().map(file_name);
+        saved.iter().any(|one| one.result.fate == Fate::Fails && Some(&one.result.capsule) == name.as_ref())
+    };
+    match &checkpoint.record.groups[..] {
+        [] if is_finished => {
+            Err("that campaign has finished, and the program may have changed since".to_owned())
+        }
+        groups if !groups.iter().all(reproduces) => Err("one of its failures did not reproduce".to_owned()),
+        _ => Ok(checkpoint.record),
+    }
 }

@@ -9,15 +9,16 @@ use crate::printer::Printer;
 use crate::progress::Progress;
 use crate::rows::{Row, prepare, rows, seeds_of};
 use crate::say;
+use crate::told::env;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::run::{How, News};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
-use whitewater_report::json::{End, Env};
+use whitewater_report::json::End;
+use whitewater_report::result::TestReport;
 use whitewater_report::subject::Asked;
-use whitewater_report::totals::Tally;
 use whitewater_report::words::grouped;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Keep;
@@ -52,13 +53,13 @@ pub(crate) fn run(run: &Run, common: &Common, program: &str, systems: &[Listed],
         note_on_traces(run, &rows);
     }
     let summaries = race(&rows, &how, common, stop, &mut printer);
-    let closed = printer.is_closed();
-    let exit = Exit::of(&Tally::of(&summaries), stop.load(Ordering::Relaxed) && !closed);
-    let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-    let env = Env { version: env!("CARGO_PKG_VERSION"), threads: how.threads, elapsed_ms };
-    let end = End::new(&summaries, run.twice, exit.code(), env);
     let exported = exports.write(&rows, &summaries, &how.settings);
-    printer.finish(&summaries, end).and(exported).err().unwrap_or(exit)
+    let mut report =
+        TestReport::of_scenarios(rows.iter().map(|row| row.subject.clone()).collect(), summaries);
+    report.interrupted = stop.load(Ordering::Relaxed);
+    let exit = exported.err().unwrap_or_else(|| report.status().into());
+    let end = End::of(&report, run.twice, exit.code(), env(how.threads, began));
+    printer.finish(&report, end).err().unwrap_or(exit)
 }
 
 fn settings(run: &Run) -> Settings {
@@ -96,7 +97,8 @@ fn race(
         News::Run { done, total, failed } => progress.update(done, total, failed),
         News::Leg(_, summary) => {
             progress.aside(|| printer.batch(summary));
-            if printer.is_closed() {
+            // After a closed pipe the runs continue, because the exit code still has to be true.
+            if printer.has_failed() {
                 stop.store(true, Ordering::Relaxed);
             }
         }

@@ -1,13 +1,11 @@
-//! Writes the results of a campaign: to standard output in the requested format, and to its folder in all formats.
+//! Prints the results of a campaign in the requested format.
 
 use crate::args::Common;
 use crate::choices::RunFormat;
 use crate::exit::Exit;
-use crate::folder::{Folder, Sheet};
 use crate::output::Output;
 use crate::rows::Row;
-use std::io;
-use std::path::PathBuf;
+use std::time::Instant;
 use whitewater_campaign::group::Group;
 use whitewater_report::administered::administered;
 use whitewater_report::campaign::Failed;
@@ -16,13 +14,14 @@ use whitewater_report::json::{End, Env};
 use whitewater_report::line::Columns;
 use whitewater_report::page::Page;
 use whitewater_report::record::Record;
-use whitewater_report::totals::{Tally, seen, sum};
-use whitewater_report::{campaign, junit, markdown};
+use whitewater_report::result::TestReport;
+use whitewater_report::totals::{seen, sum};
+use whitewater_report::{campaign, junit};
 
 /// The results of a campaign, and how to write them.
 pub(crate) struct Told<'a> {
     /// The results.
-    pub(crate) record: &'a Record,
+    pub(crate) report: &'a TestReport,
     /// The options that all commands share.
     pub(crate) common: &'a Common,
     /// The format for standard output.
@@ -40,45 +39,24 @@ impl Told<'_> {
     ///
     /// Returns an exit code if that fails.
     pub(crate) fn print(&self, mut output: Output) -> Result<(), Exit> {
-        let Record { groups, .. } = self.record;
-        let results = self.record.results();
         match self.format {
             RunFormat::Human => output.page(&self.page()),
-            RunFormat::Json => output.text(&self.record.text(self.exit.code(), Some(self.env.clone()))),
+            RunFormat::Json => output.text(&self.report.document(self.exit.code(), Some(self.env.clone()))),
             RunFormat::Ndjson => self.lines().for_each(|line| output.text(&line)),
-            RunFormat::Junit => output.text(&junit::campaign(&results, groups)),
-            RunFormat::Github => output.text(&self.common.github.annotated(&results, groups)),
+            RunFormat::Junit => output.text(&junit::report(self.report)),
+            RunFormat::Github => output.text(&self.common.github.document(self.report)),
         }
         let taken = self.format != RunFormat::Human && output.is_standard();
-        output.finish().and(self.common.github.tell(taken, &results, groups))
-    }
-
-    /// Writes the report to the folder.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if it cannot be written.
-    pub(crate) fn report(&self, folder: &Folder) -> io::Result<()> {
-        let Record { groups, .. } = self.record;
-        let results = self.record.results();
-        let sheets: [Sheet; 4] = [
-            ("summary.json", self.record.text(self.exit.code(), None)),
-            ("env.json", self.env.text()),
-            ("summary.md", markdown::campaign(&results, groups)),
-            ("junit.xml", junit::campaign(&results, groups)),
-        ];
-        let capsules: Vec<PathBuf> =
-            groups.iter().filter_map(|group| group.capsule.as_ref().map(PathBuf::from)).collect();
-        folder.report(&sheets, &capsules)
+        output.finish().and(self.common.github.tell(taken, self.report))
     }
 
     /// The results as text.
     fn page(&self) -> Page {
-        let Record { subjects, summaries, groups, earlier, hung, .. } = self.record;
+        let Record { subjects, summaries, groups, earlier, hung, .. } = &self.report.record;
         let program = subjects.first().map_or("", |subject| &subject.asked.program);
-        let mut page = caught::earlier(program, earlier);
+        let mut page = caught::saved_failures(program, earlier, &self.report.evidence);
         let columns = Columns::of(subjects);
-        for (subject, summary) in self.record.results() {
+        for (subject, summary) in self.report.record.results() {
             page.append(caught::entry(subject, summary, groups, columns, self.common.quiet));
         }
         page.append(caught::hung(program, hung));
@@ -87,17 +65,16 @@ impl Told<'_> {
                 .append(administered(summaries))
                 .append(caught::repeated(summaries));
         }
-        page.append(Tally::of(summaries).line());
+        page.append(self.report.closing_lines());
         page
     }
 
     /// The lines of JSON after those of [`Live`]: one for each scenario, one for each group of failures, and the end.
     fn lines(&self) -> impl Iterator<Item = String> {
-        let Record { summaries, groups, .. } = self.record;
-        let results = self.record.results().into_iter();
+        let results = self.report.record.results().into_iter();
         let scenarios = results.map(|(subject, summary)| campaign::scenario_line(subject, summary));
-        let kinds = groups.iter().map(campaign::kind_line);
-        let end = End::new(summaries, false, self.exit.code(), self.env.clone());
+        let kinds = self.report.record.groups.iter().map(campaign::kind_line);
+        let end = End::of(self.report, false, self.exit.code(), self.env.clone());
         scenarios.chain(kinds).chain([campaign::end_line(end)])
     }
 }
@@ -126,4 +103,10 @@ impl<'a> Live<'a> {
             output.text(&campaign::failed_line(Failed { subject, seed, property, step, capsule }));
         }
     }
+}
+
+/// The values that depend on the machine and the time.
+pub(crate) fn env(threads: usize, began: Instant) -> Env {
+    let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+    Env { version: env!("CARGO_PKG_VERSION"), threads, elapsed_ms }
 }

@@ -55,7 +55,7 @@ pub(crate) struct Fuzz {
     /// Run every N-th seed, as machine M of N; `auto` asks Slurm, Kubernetes, CircleCI, Buildkite or GitLab
     #[arg(long, value_parser = shard, value_name = "M/N", value_hint = ValueHint::Other)]
     pub(crate) shard: Option<Shard>,
-    /// Go on where the same campaign was when its process ended; without one, begin
+    /// Resume an interrupted campaign, if there is one and the system is unchanged
     #[arg(long)]
     pub(crate) resume: bool,
     /// How many of the lowest failing seeds of each scenario are listed

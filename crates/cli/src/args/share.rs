@@ -2,6 +2,7 @@
 //! machines: each of them sets variables of its own.
 
 use whitewater_campaign::shard::Shard;
+use whitewater_report::words::grouped;
 
 /// An engine that numbers its machines.
 struct Engine {
@@ -27,7 +28,11 @@ const ENGINES: [Engine; 5] = [
 
 /// Parses `M/N`, `auto`, or `auto/N` for an engine that does not say how many machines there are.
 pub(crate) fn shard(text: &str) -> Result<Shard, String> {
-    shard_in(text, |name| std::env::var(name).ok())
+    let shard = shard_in(text, |name| std::env::var(name).ok())?;
+    match shard.of() <= Shard::MAX_COUNT {
+        true => Ok(shard),
+        false => Err(format!("a campaign has at most {} shards", grouped(Shard::MAX_COUNT))),
+    }
 }
 
 fn shard_in(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
@@ -55,7 +60,7 @@ fn shard_in(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Sha
         (None, None) => return Err(wrong("it does not say how many there are; write auto/N".to_owned())),
     };
     let number = told(place, &number)?;
-    let shard = (number + 1).checked_sub(*first).and_then(|number| Shard::new(number, of));
+    let shard = number.saturating_add(1).checked_sub(*first).and_then(|number| Shard::new(number, of));
     shard.ok_or_else(|| wrong(format!("{place} is {number}, and there are {of} shards from {first} on")))
 }
 

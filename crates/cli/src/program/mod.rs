@@ -5,10 +5,10 @@ mod process;
 use crate::Asked;
 use crate::args::Command;
 use crate::program::process::Process;
-use std::borrow::Cow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
+use whitewater_report::subject::with_external;
 use whitewater_systems::Listed;
 use whitewater_systems::program::{self, Peer};
 
@@ -37,10 +37,7 @@ pub(crate) fn add(asked: &mut Asked, systems: &[Listed]) -> Result<Option<Vec<Li
     let shows_errors = shows_errors(&asked.args.command);
     let start = move || Ok(Box::new(Process::start(&words, shows_errors)?) as Box<dyn Peer>);
     let listed = program::listed(typed, Box::new(start))?;
-    asked.program += &format!(
-        " --program {}",
-        shlex::try_quote(typed).map_or(Cow::Borrowed(typed.as_str()), |quoted| quoted)
-    );
+    asked.program = with_external(&asked.program, typed);
     if let Some(changes) = asked.args.command.changes() {
         if let Some(other) = &changes.system {
             return Err(format!("`--system {other}` and `--program` cannot both run"));

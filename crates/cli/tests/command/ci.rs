@@ -46,7 +46,8 @@ fn annotations_are_a_form_of_their_own_everywhere() {
     let args = [&["run", &figure, "--format", "github"], &BUG[..]].concat();
     let output = process(&args).output().unwrap();
     let said = stdout(&output);
-    assert_eq!((output.status.code(), said.lines().count()), (Some(1), 1), "{said}");
+    assert_eq!((output.status.code(), said.lines().count()), (Some(1), 2), "{said}");
+    assert!(said.contains("\n::notice title=whitewater::FAILED built-in Raft"), "{said}");
     let begin = format!(
         "::error file={figure},title=figure-8%3A leader completeness in 1 of 1 run::replay: whitewater run "
     );
@@ -74,7 +75,7 @@ fn on_github_annotations_follow_what_people_read_and_nothing_else() {
         "standard output is free: {said}"
     );
     let calm = folder.join("calm.json");
-    assert!(stdout(&step(&["run", text(&calm)], None)).ends_with("1 scenario, 1 held\n"));
+    assert!(stdout(&step(&["run", text(&calm)], None)).contains("1 scenario, 1 held\n  PASSED "));
 }
 
 #[test]
@@ -116,7 +117,11 @@ fn the_summary_of_a_step_is_added_to_what_is_there() {
         assert_eq!(step(&[&["run", &figure], &BUG[..]].concat(), Some(&file)).status.code(), Some(1));
     }
     let text = fs::read_to_string(&file).unwrap();
-    assert!(text.starts_with("before\n## whitewater: 1 scenario, 0 held, 1 violated\n"), "{text}");
+    assert!(
+        text.starts_with("before\n## whitewater: FAILED ")
+            && text.contains("\n1 scenario, 0 held, 1 violated\n"),
+        "{text}"
+    );
     assert_eq!(text.matches("### What went wrong\n").count(), 2);
     assert_eq!(text.matches("whitewater run ").count(), 2, "{text}");
 }
@@ -130,14 +135,14 @@ fn a_step_that_has_said_much_keeps_its_summary() {
         step(&["run", &figure()], Some(&file));
     }
     let text = fs::read_to_string(&file).unwrap();
-    assert!(text.len() <= 1 << 20 && text.contains("## whitewater: 1 scenario, 1 held"), "{}", text.len());
+    assert!(text.len() <= 1 << 20 && text.contains("## whitewater: PASSED built-in Raft"), "{}", text.len());
 }
 
 #[test]
 fn a_summary_that_cannot_be_written_is_74_and_the_results_are_there() {
     let output = step(&["run", &figure()], Some(Path::new("/no/such/folder/summary.md")));
     assert_eq!(output.status.code(), Some(74));
-    assert!(stdout(&output).ends_with("1 scenario, 1 held\n"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("1 scenario, 1 held\n  PASSED "), "{}", stdout(&output));
     let said = stderr(&output);
     assert!(said.starts_with("error: /no/such/folder/summary.md could not be written: "), "{said}");
     assert_eq!(said.lines().count(), 1, "{said}");

@@ -60,7 +60,7 @@ impl Runner for Obedient {
     }
 }
 
-fn plain(plan: &Plan) -> Verdict {
+pub(crate) fn plain(plan: &Plan) -> Verdict {
     Verdict {
         scenario: plan.name.clone(),
         seed: plan.seed,
@@ -121,7 +121,7 @@ fn run_on(folder: &Path, scenarios: &[PathBuf], args: &[&str]) -> (Exit, String)
 fn what_holds_is_0() {
     let (exit, text) = run("held", &[]);
     assert_eq!(exit.code(), 0);
-    assert!(text.ends_with("  1 scenario, 1 held\n"), "{text}");
+    assert!(text.contains("  1 scenario, 1 held\n  PASSED "), "{text}");
 }
 
 #[test]
@@ -129,7 +129,10 @@ fn violations_panics_and_broken_rules_are_1() {
     for bug in ["violates", "breaks-a-rule", "panics"] {
         let (exit, text) = run(bug, &["--bug", bug]);
         assert_eq!(exit.code(), 1, "{bug}");
-        assert!(text.contains("so it is") && text.ends_with("  1 scenario, 0 held, 1 violated\n"), "{text}");
+        assert!(
+            text.contains("so it is") && text.contains("  1 scenario, 0 held, 1 violated\n  FAILED "),
+            "{text}"
+        );
         let replay = text.lines().find_map(|line| line.trim().strip_prefix("replay ")).unwrap_or_default();
         assert!(
             replay.starts_with("whitewater run ") && replay.contains("--seed 1 --system obedient"),
@@ -146,7 +149,7 @@ fn a_bug_that_the_system_lacks_is_2_by_name_and_skipped_with_its_folder() {
     assert_eq!(exit.code(), 4);
     let why = "skip calm  obedient has no bug `unheard-of`; see `whitewater list bugs`";
     assert!(text.contains(why), "{text}");
-    assert!(text.ends_with("  1 scenario, 0 held, 1 skipped\n"), "{text}");
+    assert!(text.contains("  1 scenario, 0 held, 1 skipped\n  NOT TESTED "), "{text}");
 }
 
 #[test]
@@ -156,7 +159,7 @@ fn a_scenario_with_another_bug_in_it_is_skipped_and_the_rest_runs() {
     let (exit, text) = run_on(&folder, &[folder.join("a")], &[]);
     assert_eq!(exit.code(), 0, "{text}");
     assert!(
-        text.contains("skip b/strange") && text.ends_with("  2 scenarios, 1 held, 1 skipped\n"),
+        text.contains("skip b/strange") && text.contains("  2 scenarios, 1 held, 1 skipped\n  PASSED "),
         "{text}"
     );
 }
@@ -178,7 +181,7 @@ fn a_run_that_cannot_be_repeated_is_6() {
     assert!(text.contains("  each run twice, 1 run not repeated\n"), "{text}");
     let (exit, text) = run("steady", &["--twice"]);
     assert_eq!(exit.code(), 0);
-    assert!(text.ends_with("  each run twice, no difference\n  1 scenario, 1 held\n"), "{text}");
+    assert!(text.contains("  each run twice, no difference\n  1 scenario, 1 held\n  PASSED "), "{text}");
     let (_, text) = run("steady-json", &["--twice", "--format", "json"]);
     assert_eq!(serde_json::from_str::<Value>(&text).unwrap()["twice"], true);
 }
@@ -196,7 +199,7 @@ fn a_flag_that_is_raised_is_130_and_what_there_is_is_written() {
         ["whitewater".into(), "run".into(), folder.join("calm.json").into(), "-o".into(), out.clone().into()];
     let args = args.into_iter().chain(["--system", "obedient", "--seeds", "9"].map(OsString::from));
     assert_eq!(command(args, SYSTEMS, &AtomicBool::new(true)), Exit::Interrupted);
-    assert!(fs::read_to_string(out).unwrap().ends_with("  1 scenario, 0 held, 1 unfinished\n"));
+    assert!(fs::read_to_string(out).unwrap().contains("  1 scenario, 0 held, 1 unfinished\n  INTERRUPTED "));
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn in_an_empty_folder_a_bug_is_found_and_a_first_scenario_runs() {
     said(&folder, &["new", "a"], 0);
     said(&folder, &["fuzz", ".", "--seeds", "20"], 0);
     let (held, _) = said(&folder, &["run", "."], 0);
-    assert!(held.ends_with("  1 scenario, 1 held\n"), "{held}");
+    assert!(held.contains("  1 scenario, 1 held\n  PASSED "), "{held}");
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_folder_is_read_with_what_else_is_in_it() {
         assert!(results.contains("\"scenarios\": 3") && results.contains("C.JSON5"), "{results}");
     }
     let (held, _) = said(&folder, &["run", ".", "-k", "b", "-k", "C"], 0);
-    assert!(held.ends_with("  2 scenarios, 2 held\n"), "{held}");
+    assert!(held.contains("  2 scenarios, 2 held\n  PASSED "), "{held}");
     let (_, none) = said(&folder, &["run", ".", "--only", "nothing"], 4);
     assert!(none.contains("with `nothing` in its name"), "{none}");
     fs::write(folder.join("slip.json"), r#"{ "version": 1, "name": "slip", "node": 3, "run_fr": "1s" }"#)

@@ -86,12 +86,13 @@ fn a_violation_is_1_and_has_a_capsule_that_is_run_first_the_next_time() {
     let (exit, said) = fuzz_again(folder, &reports, &["--bug", "violates"]);
     assert_eq!(exit, Exit::Violated);
     assert!(
-        said.starts_with("  1 earlier failure, 0 fixed\n  x     log matching   whitewater replay "),
+        said.starts_with("  1 saved failure, 1 reproduced\n  x    log-matching-")
+            && said.contains(": still reproduces\n    replay whitewater replay "),
         "{said}"
     );
     let (exit, said) = fuzz_again(folder, &reports, &[]);
     assert_eq!(exit, Exit::Held, "without the bug it is no failure of this campaign: {said}");
-    assert!(!said.contains("earlier"), "{said}");
+    assert!(!said.contains("saved failure"), "{said}");
 }
 
 /// A failure that is known is kept as small as it is known, also by a campaign that only finds a larger one.
@@ -125,7 +126,12 @@ fn an_earlier_failure_that_shows_no_more_is_fixed_and_no_failure() {
     fs::write(failures.join("broken.json"), "{").unwrap();
     let (exit, said) = fuzz_again(&folder, &folder.join("reports"), &[]);
     assert_eq!(exit, Exit::Held, "{said}");
-    assert!(said.starts_with("  1 earlier failure, 1 fixed\n  fixed log matching   "), "{said}");
+    assert!(
+        said.starts_with(
+            "  1 saved failure, 0 reproduced\n  ok   log-matching-00000000.json: no longer reproduces"
+        ),
+        "{said}"
+    );
 }
 
 #[test]
@@ -193,7 +199,10 @@ fn without_a_folder_there_are_results_and_one_clear_error() {
     for reports in [file.join("reports"), "/proc/reports".into()] {
         let output = whitewater(&["fuzz", text(&file), "--seeds", "2", "-q", "--report-dir", text(&reports)]);
         assert_eq!(output.status.code(), Some(74));
-        assert_eq!(stdout(&output), "  1 scenario, 1 held\n");
+        assert_eq!(
+            stdout(&output),
+            "  1 scenario, 1 held\n  PASSED built-in Raft: 2 runs passed, 0 failed\n"
+        );
         let said = stderr(&output);
         assert!(said.starts_with(&format!("error: {} could not be written: ", reports.display())), "{said}");
         assert_eq!(said.lines().count(), 1, "{said}");
@@ -237,7 +246,7 @@ fn a_campaign_that_is_started_again_comes_to_the_same_bytes() {
         assert!(killed.try_wait().unwrap().is_none(), "it ended before it could be killed");
     }
     killed.kill().and_then(|()| killed.wait()).unwrap();
-    for goes_on in ["goes on after 0 runs", "goes on after 150 runs"] {
+    for goes_on in ["resuming after 0 runs", "resuming after 150 runs"] {
         let output = campaign(&two, &["--resume"]).output().unwrap();
         assert!(output.status.code() == Some(1) && stderr(&output).contains(goes_on), "{}", stderr(&output));
         for file in names(&one.join("failures")).iter().map(|name| format!("failures/{name}")) {
@@ -251,12 +260,12 @@ fn a_campaign_that_is_started_again_comes_to_the_same_bytes() {
     }
     for (args, why) in [
         (&["--shard", "1/2"][..], "the shards differ"),
-        (&["--stop", "early"], "what was asked for differ"),
+        (&["--stop", "early"], "the options differ"),
         (&["--set", "network.loss=0.01"], "the texts of the scenarios differ"),
     ] {
         let output = campaign(&two, &[args, &["--resume"]].concat()).output().unwrap();
         let said = stderr(&output);
-        assert!(said.contains("starts with the first seed") && said.contains(why), "{args:?}: {said}");
+        assert!(said.contains("starting from the first seed") && said.contains(why), "{args:?}: {said}");
         // The notes are about that campaign now.
         assert_eq!(campaign(&two, &["-q", "--resume"]).status().unwrap().code(), Some(1));
     }
@@ -316,7 +325,11 @@ fn ctrl_c_keeps_what_there_is() {
     assert!(sent.success());
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(130));
-    assert!(stdout(&output).ends_with("  1 scenario, 0 held, 1 unfinished\n"), "{}", stdout(&output));
+    assert!(
+        stdout(&output).contains("  1 scenario, 0 held, 1 unfinished\n  INTERRUPTED "),
+        "{}",
+        stdout(&output)
+    );
     let summary: Value =
         serde_json::from_str(&fs::read_to_string(reports.join("latest/summary.json")).unwrap()).unwrap();
     assert_eq!((&summary["exit"], &summary["scenarios"][0]["standing"]), (&130.into(), &"unfinished".into()));
@@ -339,7 +352,7 @@ fn a_campaign_that_is_killed_leaves_whole_capsules_and_a_journal() {
     let args = [&fixed[..], &["--bug", "commits-older-term", "--seeds", "1"]].concat();
     let output = whitewater(&args);
     assert_eq!(output.status.code(), Some(1));
-    let first = format!("  {}, 0 fixed\n", counted(found.len() as u64, "earlier failure"));
+    let first = format!("  {}, {} reproduced\n", counted(found.len() as u64, "saved failure"), found.len());
     assert!(stdout(&output).starts_with(&first), "{}", stdout(&output));
     let said = stderr(&output);
     assert!(

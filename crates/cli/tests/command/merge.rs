@@ -2,6 +2,7 @@
 
 use crate::common::{folder, stderr, stdout, text, whitewater};
 use crate::fuzz::{names, small_campaign};
+use crate::identity::as_older_release;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -88,8 +89,7 @@ fn shards_that_do_not_belong_together_are_refused() {
     let (code, said) = merge(&["b"]);
     assert!(
         matches!(code, Some(1 | 3))
-            && said
-                .starts_with("error: the campaign is not complete: of 2 shards these are missing: 1\nhelp: ")
+            && said.starts_with("error: of 2 shards, these are missing or incomplete: 1\nhelp: ")
             && said.contains("`--shard 1/2`"),
         "{code:?} {said}"
     );
@@ -111,6 +111,9 @@ fn a_shard_that_was_stopped_is_missing() {
         (output.status.code(), stderr(&output))
     };
     let file = folder.join("b/latest/summary.json");
+    for file in [&folder.join("a/latest/summary.json"), &file] {
+        fs::write(file, as_older_release(&fs::read_to_string(file).unwrap())).unwrap();
+    }
     let whole = fs::read_to_string(&file).unwrap();
     let mut stopped: Value = serde_json::from_str(&whole).unwrap();
     let runs = &mut stopped["scenarios"][0]["total"]["runs"];
@@ -118,9 +121,16 @@ fn a_shard_that_was_stopped_is_missing() {
     *runs = 30.into();
     fs::write(&file, stopped.to_string()).unwrap();
     let (code, said) = merge("a", "b", "part");
-    assert!(code != Some(0) && said.contains("of 2 shards these are missing: 2\n"), "{code:?} {said}");
+    assert!(
+        code != Some(0) && said.contains("of 2 shards, these are missing or incomplete: 2\n"),
+        "{code:?} {said}"
+    );
     fs::write(&file, whole).unwrap();
-    assert_eq!(merge("a", "b", "all"), (Some(1), String::new()));
+    let (code, said) = merge("a", "b", "all");
+    assert!(
+        code == Some(1) && said.starts_with("warning: cannot verify") && !said.contains("missing"),
+        "{said}"
+    );
     let (code, said) = merge("part", "b", "twice");
     assert!(code == Some(2) && said.contains("some runs are in two of the reports"), "{code:?} {said}");
 }
@@ -132,7 +142,7 @@ fn nothing_in_a_report_steers_the_terminal_of_who_merges_it() {
     small_campaign(&folder, "a", &[]);
     let file = folder.join("a/latest/summary.json");
     let text_of = |file: &Path| fs::read_to_string(file).unwrap();
-    let honest = text_of(&file);
+    let honest = as_older_release(&text_of(&file));
     let merged = || {
         let report = folder.join("report");
         let output = whitewater(&["merge", text(&folder.join("a")), "--report-dir", text(&report)]);

@@ -12,7 +12,7 @@ fn all_scenarios_hold() {
     let output = whitewater(&["run", SCENARIOS]);
     let text = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", stderr(&output));
-    let last = text.lines().last().unwrap_or_default();
+    let last = text.lines().rfind(|line| line.contains(" scenarios, ")).unwrap_or_default();
     let words: Vec<&str> = last.split_whitespace().collect();
     assert!(
         matches!(words[..], [all, "scenarios,", held, "held"] if all == held && all.parse::<u32>().unwrap() >= 16),
@@ -131,7 +131,7 @@ fn names_and_order_come_from_the_folder() {
     let folder = folder_with("order", &[("b/z.json", CALM), ("a.json", CALM), ("b/a.json", CALM)]);
     let output = stdout(&whitewater(&["run", text(&folder), text(&folder.join("a.json"))]));
     let names: Vec<&str> = output.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
-    assert_eq!(names, ["a", "b/a", "b/z", "calm", "scenarios,"]);
+    assert_eq!(names, ["a", "b/a", "b/z", "calm", "scenarios,", "built-in"]);
 }
 
 #[cfg(unix)]
@@ -142,7 +142,7 @@ fn links_in_a_circle_are_walked_once() {
     std::os::unix::fs::symlink("self", folder.join("self")).unwrap();
     let output = whitewater(&["run", text(&folder)]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-    assert!(stdout(&output).ends_with("  1 scenario, 1 held\n"));
+    assert!(stdout(&output).contains("  1 scenario, 1 held\n  PASSED "));
 }
 
 #[test]
@@ -167,7 +167,10 @@ fn colour_is_for_those_who_want_it() {
 #[test]
 fn quiet_says_the_last_line_and_verbose_what_was_measured() {
     let folder = folder_with("talk", &[("calm.json", CALM)]);
-    assert_eq!(stdout(&whitewater(&["run", "-q", text(&folder)])), "  1 scenario, 1 held\n");
+    assert_eq!(
+        stdout(&whitewater(&["run", "-q", text(&folder)])),
+        "  1 scenario, 1 held\n  PASSED built-in Raft: 1 run passed, 0 failed\n"
+    );
     let verbose = stdout(&whitewater(&["run", "-v", text(&folder)]));
     assert!(
         verbose.contains("leader within 2.000s   measured ") && verbose.contains("digest 0x"),
@@ -180,7 +183,7 @@ fn traces_come_before_the_verdict() {
     let folder = folder_with("trace", &[("calm.json", CALM)]);
     let lines = |form: &str| stdout(&whitewater(&["run", text(&folder), "--trace", form])).lines().count();
     let (none, short, full) = (lines("none"), lines("short"), lines("full"));
-    assert_eq!(none, 2);
+    assert_eq!(none, 3);
     assert!(short > 20 && full > 2 * short, "{short} {full}");
 }
 
@@ -244,7 +247,7 @@ fn ctrl_c_is_130_with_what_there_is() {
     let mut results = String::new();
     child.stdout.take().unwrap().read_to_string(&mut results).unwrap();
     assert_eq!(child.wait().unwrap().code(), Some(130));
-    assert!(results.contains(" runs done") && results.ends_with("1 unfinished\n"), "{results}");
+    assert!(results.contains(" runs done") && results.contains("1 unfinished\n  INTERRUPTED "), "{results}");
 }
 
 #[test]

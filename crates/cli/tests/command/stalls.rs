@@ -51,7 +51,7 @@ fn a_stall_is_a_kind_of_failure_with_a_capsule_that_is_made_smaller() {
     let expected = reports.join("expected.json");
     fs::write(&expected, scenario.to_string()).unwrap();
     let why = stdout(&whitewater(&["why", text(&expected)]));
-    assert!(why.starts_with("  x progress ") && why.contains("faults end"), "it is explained as well: {why}");
+    assert!(why.contains(")\n  x progress ") && why.contains("faults end"), "it is explained as well: {why}");
 
     let (exit, said) = fuzz(&reports, &["--seeds", "1", CAMPAIGN[2], CAMPAIGN[3]]);
     assert_eq!(exit, Some(3), "it fails as ever: {said}");

@@ -71,7 +71,7 @@ fn a_process_that_is_asked_to_end_leaves_what_there_is_and_no_part_of_a_file() {
     let sent = Process::new("kill").arg(child.id().to_string()).status().unwrap();
     assert!(sent.success());
     assert_eq!(child.wait().unwrap().code(), Some(130));
-    assert!(fs::read_to_string(&out).unwrap().ends_with("1 unfinished\n"));
+    assert!(fs::read_to_string(&out).unwrap().contains("1 unfinished\n  INTERRUPTED "));
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 2);
 }
 
@@ -83,7 +83,7 @@ fn ctrl_c_does_not_wait_for_a_run_that_takes_hours() {
     let fuzz = ["fuzz", text(&file), "--report-dir", text(&reports), "--no-shrink", "--progress", "plain"];
     let run = ["run", text(&file), "--progress", "plain"];
     for (args, last) in
-        [(&run[..], "1 unfinished\n"), (&fuzz[..], "1 unfinished\n"), (&["why", text(&file)], "")]
+        [(&run[..], "did not finish\n"), (&fuzz[..], "did not finish\n"), (&["why", text(&file)], "")]
     {
         let child = process(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         thread::sleep(Duration::from_secs(1));

@@ -67,7 +67,7 @@ fn a_new_scenario_runs_and_holds_as_it_is() {
     assert!(fs::read_to_string(&file).unwrap().contains("\"name\": \"my-first\""));
     let run = whitewater(&["run", text(&file), "--seeds", "1..40"]);
     assert_eq!((run.status.code(), stderr(&run)), (Some(0), "seeds 1..40, 40 runs\n".to_owned()));
-    assert!(stdout(&run).ends_with("  1 scenario, 1 held\n"), "{}", stdout(&run));
+    assert!(stdout(&run).contains("  1 scenario, 1 held\n  PASSED "), "{}", stdout(&run));
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn the_line_that_repeats_a_run_carries_what_was_set() {
     let output = whitewater(&[&["run", text(&folder.join("calm.json"))], &args[..]].concat());
     assert_eq!(output.status.code(), Some(3));
     let text = stdout(&output);
-    let replay = text.lines().last().map(|_| text.lines().rev().nth(1).unwrap()).unwrap();
+    let replay = text.lines().last().map(|_| text.lines().rev().nth(2).unwrap()).unwrap();
     assert!(replay.contains("--set 'expect[0].leader_within=1ms' --set nodes=5 "), "{replay}");
 }
 

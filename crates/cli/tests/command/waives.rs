@@ -11,14 +11,15 @@ use whitewater_cli::command;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{StartState, System, Unsupported};
-use whitewater_sim::run::Simulation;
+use whitewater_sim::run::{Runner, Settings, Simulation};
+use whitewater_sim::scenario::Scenario;
 use whitewater_systems::whitewater::Whitewater;
 use whitewater_systems::{Listed, SYSTEMS};
 
-/// Our node without the promise to commit by the rule.
-struct Liberal(Whitewater);
+/// Our node without the promise to commit by the rule, or with `READS` without the promises about reads.
+struct Liberal<const READS: bool = false>(Whitewater);
 
-impl System for Liberal {
+impl<const READS: bool> System for Liberal<READS> {
     type Replica = <Whitewater as System>::Replica;
 
     fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
@@ -30,7 +31,7 @@ impl System for Liberal {
     }
 
     fn waives() -> &'static [Property] {
-        &[Property::CommittedByTheRule]
+        if READS { &[Property::LogOrder, Property::FreshReads] } else { &[Property::CommittedByTheRule] }
     }
 }
 
@@ -79,6 +80,10 @@ fn what_is_waived_is_no_finding_and_stands_beside_what_was_not_observed() {
     assert_eq!(strict.3, liberal.3);
     let (_, text) = run("liberal", "human");
     assert!(text.contains("\n         waived: committed by the rule\n"), "{text}");
+    assert!(
+        text.contains("note: not checked, because the system waives it: committed_by_the_rule"),
+        "{text}"
+    );
     assert!(!text.contains("not observed: committed by the rule"), "{text}");
 }
 
@@ -93,4 +98,29 @@ fn a_campaign_and_its_merge_name_what_is_waived() {
     let document: Value = serde_json::from_str(&summary(&whole)).unwrap();
     assert_eq!(document["scenarios"][0]["waived"], json!(["committed_by_the_rule"]));
     assert_eq!(summary(&whole), summary(&merged));
+}
+
+/// With many keys, most old reads are harmless, and they use up the searches that a run may start.
+#[test]
+fn waiving_log_order_does_not_hide_a_stale_read() {
+    let text = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "4s",
+        "system": { "whitewater": { "bug": "reads-locally" } },
+        "clients": [{ "count": 30, "every": "20ms", "keys": 1000, "reads": 0.99 }],
+        "timeline": [{ "at": "1s", "do": { "isolate": { "node": "leader" } } }] }"#;
+    let scenario = Scenario::parse("a.json", text).unwrap();
+    let mut found_at_end = 0;
+    for seed in 1..=10 {
+        let run = |judge| {
+            Simulation::<Liberal<true>>::new()
+                .run(scenario.plan(seed), &Settings { judge, ..Settings::default() })
+        };
+        let violation = run(false).unwrap().violation;
+        assert_eq!(violation, run(true).unwrap().violation, "seed {seed}");
+        found_at_end += violation
+            .iter()
+            .flat_map(|one| &one.facts)
+            .filter(|fact| fact.text.starts_with("no order"))
+            .count();
+    }
+    assert!(found_at_end > 0);
 }

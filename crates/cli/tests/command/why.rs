@@ -14,7 +14,11 @@ fn a_capsule_tells_its_story_and_ends_in_the_line_to_paste() {
     let output = whitewater(&["why", text(&capsule)]);
     let said = stdout(&output);
     assert_eq!((output.status.code(), stderr(&output)), (Some(1), String::new()), "{said}");
-    assert!(said.starts_with("  x leader completeness   t=") && said.contains(BROKEN), "{said}");
+    assert!(
+        said.starts_with("  system built-in Raft (bug: commits-older-term)\n  x leader completeness   t=")
+            && said.contains(BROKEN),
+        "{said}"
+    );
     assert!(said.lines().count() <= 20, "{said}");
     let last = said.lines().last().unwrap();
     assert!(last.starts_with("    replay whitewater replay "), "{last}");
@@ -52,7 +56,11 @@ fn a_run_of_a_scenario_is_looked_into_as_well() {
     assert_eq!(told["why"].as_array().expect("there are lines").iter().filter(broken).count(), 1, "{told}");
     let holds = whitewater(&["why", &figure]);
     assert_eq!(holds.status.code(), Some(0));
-    assert!(stdout(&holds).starts_with("  seed 8: no violation in "), "{}", stdout(&holds));
+    assert!(
+        stdout(&holds).starts_with("  system built-in Raft\n  seed 8: no violation in "),
+        "{}",
+        stdout(&holds)
+    );
     let unknown = whitewater(&["why", &figure, "--system", "nobodys"]);
     assert_eq!(unknown.status.code(), Some(2));
     assert!(stderr(&unknown).contains("there is no system `nobodys`"), "{}", stderr(&unknown));
