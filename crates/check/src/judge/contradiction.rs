@@ -22,21 +22,25 @@ pub fn contradiction(calls: &[Call], key: u32, budget: u64) -> Vec<usize> {
     let mut on_key: Vec<usize> = (0..calls.len()).filter(|&n| calls[n].operation.key() == key).collect();
     on_key.sort_by_key(|&position| calls[position].invoked);
     let all: Vec<Call> = on_key.iter().map(|&position| calls[position]).collect();
-    let is_illegal = |calls: &[Call]| matches!(judge(calls, budget), Judgement::Illegal { .. });
-    if !is_illegal(&all) {
+    if !is_illegal(&all, budget) {
         return Vec::new();
     }
-    let first = until_first_illegal_answer(&all, is_illegal);
-    let needed = needed(&first, is_illegal);
+    let first = until(&all, first_illegal_answer(&all, budget).0);
+    let needed = needed((0..first.len()).collect(), |kept| Some(is_illegal(&weakened(&first, kept), budget)));
     needed.into_iter().map(|place| on_key[place]).collect()
 }
 
-/// The history up to the first answer that makes it illegal.
-fn until_first_illegal_answer(calls: &[Call], is_illegal: impl Fn(&[Call]) -> bool) -> Vec<Call> {
-    let mut answers: Vec<u64> = calls.iter().filter_map(|call| Some(call.answered?.0)).collect();
+/// The time of the first answer that makes an illegal history illegal, and the position of its call.
+pub(super) fn first_illegal_answer(calls: &[Call], budget: u64) -> (u64, usize) {
+    let answer = |(position, call): (usize, &Call)| Some((call.answered?.0, position));
+    let mut answers: Vec<(u64, usize)> = calls.iter().enumerate().filter_map(answer).collect();
     answers.sort_unstable();
-    let enough = answers.partition_point(|&answer| !is_illegal(&until(calls, answer)));
-    answers.get(enough).map_or_else(|| calls.to_vec(), |&answer| until(calls, answer))
+    let legal = answers.partition_point(|&(time, _)| !is_illegal(&until(calls, time), budget));
+    *answers.get(legal).or(answers.last()).expect("an illegal history has an answer")
+}
+
+pub(super) fn is_illegal(calls: &[Call], budget: u64) -> bool {
+    matches!(judge(calls, budget), Judgement::Illegal { .. })
 }
 
 /// What was known when this answer arrived.
@@ -46,18 +50,21 @@ pub(super) fn until(calls: &[Call], last: u64) -> Vec<Call> {
 }
 
 /// The calls that cannot be weakened. Tries large groups first, because most calls are not needed.
-fn needed(calls: &[Call], is_illegal: impl Fn(&[Call]) -> bool) -> Vec<usize> {
-    let mut needed: Vec<usize> = (0..calls.len()).collect();
-    let mut size = calls.len().next_power_of_two();
+/// `suffice` says whether some calls are enough for the contradiction, or returns `None` to stop early.
+pub(super) fn needed(
+    mut needed: Vec<usize>,
+    mut suffice: impl FnMut(&[usize]) -> Option<bool>,
+) -> Vec<usize> {
+    let mut size = needed.len().next_power_of_two();
     while size > 0 {
         let mut place = 0;
         while place < needed.len() {
             let end = needed.len().min(place + size);
             let fewer = [&needed[..place], &needed[end..]].concat();
-            if is_illegal(&weakened(calls, &fewer)) {
-                needed = fewer;
-            } else {
-                place = end;
+            match suffice(&fewer) {
+                Some(true) => needed = fewer,
+                Some(false) => place = end,
+                None => return needed,
             }
         }
         size /= 2;

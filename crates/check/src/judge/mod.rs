@@ -15,9 +15,11 @@
 //! | `plain.rs` | searches all orders, if `told.rs` is not certain and the order of `chains.rs` is not legal |
 //! | `contradiction.rs` | picks the few calls of an illegal history that contradict each other |
 //! | `registers.rs` | rewrites a history for judges that do not know appends |
+//! | `imported/` | checks histories from outside the simulator, in which values repeat and may be strings |
 
 mod chains;
 mod contradiction;
+pub mod imported;
 mod plain;
 mod registers;
 #[cfg(test)]

@@ -32,12 +32,12 @@ pub fn without_appends(calls: &[Call], budget: u64) -> Result<Vec<Option<Call>>,
     Ok(rewritten)
 }
 
-fn is_open_append(call: &Call) -> bool {
+pub(super) fn is_open_append(call: &Call) -> bool {
     call.answered.is_none() && matches!(call.operation, Operation::Append { .. })
 }
 
 /// An append with its answer as a compare-and-set; any other call as it is.
-fn answered(call: Call) -> Call {
+pub(super) fn answered(call: Call) -> Call {
     match (call.operation, call.answered) {
         (Operation::Append { key, value }, Some((time, result))) => {
             let expected = appended_to(result, value);

@@ -1,7 +1,7 @@
 //! Compares the chains, the plain search and a trial of every order, on random calls on one key.
 
 use super::contradiction::{contradiction, until, weakened};
-use super::{Call, Found, chains, plain, told, without_appends};
+use super::{Call, Found, chains, imported, plain, told, without_appends};
 use crate::operation::{Operation, Value};
 use proptest::prelude::*;
 
@@ -157,6 +157,12 @@ fn every_kind_of_history_is_compared() {
         let history = register(round % 2 == 0, 30, &drawn);
         let (legal, sure) = agreed(&history);
         seen[usize::from(legal)][usize::from(sure)] += 1;
+        let is_wrong_put =
+            |call: &Call| matches!((call.operation, call.answered), (Operation::Put { .. }, Some((_, 1..))));
+        if !history.iter().any(is_wrong_put) {
+            let violation = imported::arithmetic_violation(&history, STEPS).unwrap();
+            assert_eq!(violation.is_none(), legal, "{history:?}");
+        }
         rewritten += usize::from(without_appends(&history, STEPS).is_ok());
     }
     assert!(rewritten > 3_900, "{rewritten}");

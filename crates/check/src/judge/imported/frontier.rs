@@ -1,0 +1,146 @@
+//! A bounded set of partial linearizations.
+//!
+//! A partial linearization is a state and a set of constraints on the future. If two have the same state and
+//! the constraints of one are a subset of the other's, the other is redundant.
+
+use super::Undecided;
+use super::states::State;
+use std::collections::BTreeMap;
+
+/// The units of work in a step. One unit is about one comparison of two small sets.
+pub(super) const STEP: usize = 32;
+
+/// Limits the constraints of one frontier to 128 MiB.
+const WORDS_MAX: usize = 1 << 24;
+
+/// The work that a search may still do.
+pub(super) struct Budget(u64);
+
+impl Budget {
+    pub(super) fn new(steps: u64) -> Self {
+        Self(steps.saturating_mul(STEP as u64))
+    }
+
+    pub(super) fn steps(&self) -> u64 {
+        self.0 / STEP as u64
+    }
+
+    pub(super) fn spend(&mut self, units: usize) -> Result<(), Undecided> {
+        self.0 = self.0.saturating_sub(units as u64);
+        if self.0 == 0 { Err(Undecided) } else { Ok(()) }
+    }
+}
+
+/// A set of constraints, one bit each.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Constraints(Box<[u64]>);
+
+impl Constraints {
+    pub(super) fn none(bits: usize) -> Self {
+        Self(vec![0; bits.div_ceil(64)].into())
+    }
+
+    pub(super) fn has(&self, bit: usize) -> bool {
+        self.0[bit / 64] >> (bit % 64) & 1 == 1
+    }
+
+    pub(super) fn add(&mut self, bit: usize) {
+        self.0[bit / 64] |= 1 << (bit % 64);
+    }
+
+    pub(super) fn remove(&mut self, bit: usize) {
+        self.0[bit / 64] &= !(1 << (bit % 64));
+    }
+
+    fn count(&self) -> u32 {
+        self.0.iter().map(|word| word.count_ones()).sum()
+    }
+
+    fn is_subset(&self, other: &Self) -> bool {
+        self.0.iter().zip(&other.0).all(|(ours, theirs)| ours & !theirs == 0)
+    }
+
+    fn distance(&self, other: &Self) -> u32 {
+        self.0.iter().zip(&other.0).map(|(ours, theirs)| (ours ^ theirs).count_ones()).sum()
+    }
+}
+
+/// What happens when a state has too many partial linearizations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Overflow {
+    /// Two are replaced by their common constraints. No linearization is lost, so a violation is certain.
+    Merge,
+    /// The most constrained one is dropped. No linearization is invented, so a pass is certain.
+    Drop,
+}
+
+/// The limits of one sweep.
+pub(super) struct Limits<'a> {
+    /// The most partial linearizations per state.
+    pub(super) width: usize,
+    pub(super) overflow: Overflow,
+    /// If the width was never exceeded, either result is certain.
+    pub(super) overflowed: bool,
+    pub(super) budget: &'a mut Budget,
+}
+
+/// Partial linearizations by state.
+#[derive(Default)]
+pub(super) struct Frontier {
+    by_state: BTreeMap<State, Vec<Constraints>>,
+    /// The size of all constraints that were ever stored.
+    words: usize,
+}
+
+impl Frontier {
+    /// Adds a partial linearization. Returns the constraints that were stored, if any.
+    pub(super) fn insert(
+        &mut self,
+        state: State,
+        new: &Constraints,
+        limits: &mut Limits<'_>,
+    ) -> Result<Option<&Constraints>, Undecided> {
+        let known = self.by_state.entry(state).or_default();
+        limits.budget.spend(STEP / 4 + (known.len() + 1) * new.0.len().div_ceil(8))?;
+        if known.iter().any(|old| old.is_subset(new)) {
+            return Ok(None);
+        }
+        known.retain(|old| !new.is_subset(old));
+        let mut new = new.clone();
+        if known.len() >= limits.width {
+            limits.overflowed = true;
+            let rows = 0..known.len();
+            match limits.overflow {
+                Overflow::Merge => {
+                    let nearest = rows.min_by_key(|&row| known[row].distance(&new)).expect("width > 0");
+                    new.0.iter_mut().zip(&known[nearest].0).for_each(|(ours, theirs)| *ours &= theirs);
+                    known.retain(|old| !new.is_subset(old));
+                }
+                Overflow::Drop => {
+                    let worst = rows.max_by_key(|&row| known[row].count()).expect("width > 0");
+                    if known[worst].count() <= new.count() {
+                        return Ok(None);
+                    }
+                    known.swap_remove(worst);
+                }
+            }
+        }
+        self.words += new.0.len();
+        if self.words > WORDS_MAX {
+            return Err(Undecided);
+        }
+        known.push(new);
+        Ok(known.last())
+    }
+
+    pub(super) fn contains(&self, state: State, constraints: &Constraints) -> bool {
+        self.by_state.get(&state).is_some_and(|known| known.contains(constraints))
+    }
+
+    pub(super) fn into_vec(self) -> Vec<(State, Constraints)> {
+        self.by_state
+            .into_iter()
+            .flat_map(|(state, all)| all.into_iter().map(move |one| (state, one)))
+            .collect()
+    }
+}

@@ -1,0 +1,252 @@
+//! Moves a frontier of partial linearizations through a history, one event at a time.
+//!
+//! Operations are linearized only when one of them completes. If the frontier becomes empty, that one is the
+//! offender. An operation in flight has two constraints: it is *owed* while it must still take effect, and
+//! *spent* once it has. Three rules keep the frontier small without losing a linearization:
+//!
+//! - A read takes effect as soon as its value is stored.
+//! - After a write, no write or blind append in flight is owed: it may have been overwritten unobserved.
+//! - Of equal operations, the one with the earliest deadline goes first.
+
+use super::frontier::{Budget, Constraints, Frontier, Limits, Overflow, STEP};
+use super::states::{State, States, Transition, relevant};
+use super::{Action, Op, Text, Undecided};
+use std::collections::{BTreeMap, VecDeque};
+
+/// The position of an operation at whose completion the history is not linearizable, if there is one.
+/// Approximates from both sides with a growing width until one side is certain.
+pub(super) fn offender(
+    initial: Text<'_>,
+    ops: &[Op<'_>],
+    budget: &mut Budget,
+) -> Result<Option<usize>, Undecided> {
+    budget.spend(ops.len() * STEP)?;
+    let mut sweep = Sweep::new(initial, ops);
+    let mut width = 1;
+    loop {
+        for overflow in [Overflow::Merge, Overflow::Drop] {
+            let mut limits = Limits { width, overflow, overflowed: false, budget };
+            let offender = sweep.run(&mut limits)?;
+            if !limits.overflowed || offender.is_some() == (overflow == Overflow::Merge) {
+                return Ok(offender);
+            }
+        }
+        width *= 4;
+    }
+}
+
+/// An operation and the bits of its constraints.
+#[derive(Clone, Copy)]
+struct Entry<'a> {
+    position: usize,
+    transition: Transition<'a>,
+    completed: Option<u64>,
+    required: bool,
+    spent: usize,
+}
+
+impl Entry<'_> {
+    /// Only operations that complete have this bit.
+    fn owed(&self) -> usize {
+        self.spent + 1
+    }
+}
+
+/// Equal operations in flight.
+#[derive(Default)]
+struct Group<'a> {
+    /// Those that will complete, by deadline.
+    open: Vec<Entry<'a>>,
+    /// Those that never complete, by invocation. They are spent in this order.
+    indeterminate: Vec<Entry<'a>>,
+}
+
+impl<'a> Group<'a> {
+    /// The first operation that is owed, and the first unspent one if that is another.
+    fn candidates(&self, constraints: &Constraints) -> (Option<&Entry<'a>>, Option<&Entry<'a>>) {
+        let is_spent = |entry: &Entry<'_>| constraints.has(entry.spent);
+        let is_owed = |entry: &&Entry<'_>| constraints.has(entry.owed());
+        let optional = match self.open.iter().find(|entry| !is_spent(entry)) {
+            Some(first) => Some(first).filter(|first| !is_owed(first)),
+            None => self.indeterminate.get(self.indeterminate.partition_point(is_spent)),
+        };
+        (self.open.iter().find(is_owed), optional)
+    }
+}
+
+/// A history that is prepared for sweeping.
+pub(super) struct Sweep<'a> {
+    states: States<'a>,
+    start: (State, Constraints),
+    /// Each invocation (`false`) and completion (`true`), in order.
+    events: Vec<(bool, Entry<'a>)>,
+    /// The operations in flight that will complete.
+    open: Vec<Entry<'a>>,
+    /// The operations in flight that change the state.
+    groups: BTreeMap<Transition<'a>, Group<'a>>,
+}
+
+impl<'a> Sweep<'a> {
+    pub(super) fn new(initial: Text<'_>, ops: &[Op<'a>]) -> Self {
+        let relevant = relevant(ops);
+        let states = States::new(relevant.iter().map(|&position| ops[position]));
+        let end = ops.iter().filter(|op| op.required).map(Op::deadline).max().unwrap_or(0);
+        let mut times = Vec::new();
+        for position in relevant {
+            times.push((ops[position].invoked, false, position));
+            times.extend(ops[position].completed.map(|time| (time, true, position)));
+        }
+        times.retain(|&(time, ..)| time <= end);
+        times.sort_unstable();
+        let (mut bits, mut free, mut in_flight) = (0, Vec::new(), BTreeMap::<usize, Entry<'a>>::new());
+        let event = |(_, _, position): (u64, bool, usize)| {
+            if let Some(entry) = in_flight.remove(&position) {
+                free.push(entry.spent);
+                return (true, entry);
+            }
+            let Op { action, completed, required, .. } = ops[position];
+            let spent = completed.and_then(|_| free.pop()).unwrap_or(bits);
+            bits = bits.max(spent + 1 + usize::from(completed.is_some()));
+            let entry = Entry { position, transition: states.transition(action), completed, required, spent };
+            in_flight.insert(position, entry);
+            (false, entry)
+        };
+        let events = times.into_iter().map(event).collect();
+        let start = (states.of(initial), Constraints::none(bits));
+        Self { states, start, events, open: Vec::new(), groups: BTreeMap::new() }
+    }
+
+    /// Returns the position of the operation whose completion empties the frontier.
+    pub(super) fn run(&mut self, limits: &mut Limits<'_>) -> Result<Option<usize>, Undecided> {
+        self.open.clear();
+        self.groups.clear();
+        let mut frontier = vec![self.start.clone()];
+        for event in 0..self.events.len() {
+            limits.budget.spend(frontier.len() + self.open.len() + self.groups.len())?;
+            match self.events[event] {
+                (true, entry @ Entry { completed: Some(time), .. }) => {
+                    frontier = self.complete(&entry, time, frontier, limits)?;
+                    if frontier.is_empty() {
+                        return Ok(Some(entry.position));
+                    }
+                    self.retire(&entry, time);
+                }
+                (_, entry) => self.invoke(entry, &mut frontier),
+            }
+        }
+        Ok(None)
+    }
+
+    fn invoke(&mut self, entry: Entry<'a>, frontier: &mut [(State, Constraints)]) {
+        for (state, constraints) in frontier {
+            if entry.required && entry.transition != Action::Read(*state) {
+                constraints.add(entry.owed());
+            }
+        }
+        self.open.extend(entry.completed.map(|_| entry));
+        if matches!(entry.transition, Action::Read(_)) {
+            return;
+        }
+        let Group { open, indeterminate } = self.groups.entry(entry.transition).or_default();
+        let rank = |entry: &Entry<'_>| (entry.completed, entry.position);
+        match entry.completed {
+            None => indeterminate.push(entry),
+            Some(_) => open.insert(open.partition_point(|other| rank(other) < rank(&entry)), entry),
+        }
+    }
+
+    /// Forgets a completed operation, and the indeterminate ones that can no longer be observed.
+    fn retire(&mut self, entry: &Entry<'a>, time: u64) {
+        self.open.retain(|other| other.position != entry.position);
+        self.groups.retain(|transition, group| {
+            group.open.retain(|other| other.position != entry.position);
+            let is_live = |state| self.states.at(state, time) != State::Unobserved;
+            !group.open.is_empty()
+                || !group.indeterminate.is_empty() && transition.written().is_none_or(is_live)
+        });
+    }
+
+    /// Extends each partial linearization in every way that settles `target`.
+    fn complete(
+        &mut self,
+        target: &Entry<'a>,
+        time: u64,
+        frontier: Vec<(State, Constraints)>,
+        limits: &mut Limits<'_>,
+    ) -> Result<Vec<(State, Constraints)>, Undecided> {
+        let mut round = Round::default();
+        for (state, constraints) in frontier {
+            round.visit(target, self.states.at(state, time), constraints, true, limits)?;
+        }
+        while let Some((state, before)) = round.queue.pop_front() {
+            let was_owed = before.has(target.owed());
+            if !round.seen[usize::from(was_owed)].contains(state, &before) {
+                continue;
+            }
+            limits.budget.spend(2 * self.groups.len() + self.open.len())?;
+            for (&transition, group) in &self.groups {
+                let Some(state) = self.states.apply(state, transition) else { continue };
+                let state = self.states.at(state, time);
+                let (owed, optional) = group.candidates(&before);
+                for entry in owed.into_iter().chain(optional.filter(|_| state != State::Unobserved)) {
+                    limits.budget.spend(STEP / 4 + self.open.len() / 2)?;
+                    let is_due = was_owed || entry.position == target.position;
+                    round.visit(target, state, self.linearize(entry, state, &before), is_due, limits)?;
+                }
+            }
+        }
+        Ok(round.next.into_vec())
+    }
+
+    /// The constraints after `entry` has taken effect and left `state`.
+    fn linearize(&self, entry: &Entry<'a>, state: State, before: &Constraints) -> Constraints {
+        let mut after = before.clone();
+        after.add(entry.spent);
+        let hides = state == State::Unobserved || matches!(entry.transition, Action::Write(_));
+        for other in &self.open {
+            let is_settled = match other.transition {
+                Action::Read(found) => found == state,
+                Action::Write(_) | Action::Append(_, None) => hides,
+                Action::Swap(..) | Action::Append(_, Some(_)) => false,
+            };
+            if is_settled || other.position == entry.position {
+                after.remove(other.owed());
+            }
+        }
+        after
+    }
+}
+
+/// The search at one completion.
+#[derive(Default)]
+struct Round {
+    queue: VecDeque<(State, Constraints)>,
+    /// What was queued, by whether the target is owed. Merging across the two would lose successors.
+    seen: [Frontier; 2],
+    next: Frontier,
+}
+
+impl Round {
+    /// `is_due` is false if the last operation could as well be linearized after the target completes.
+    fn visit(
+        &mut self,
+        target: &Entry<'_>,
+        state: State,
+        mut constraints: Constraints,
+        is_due: bool,
+        limits: &mut Limits<'_>,
+    ) -> Result<(), Undecided> {
+        let is_owed = constraints.has(target.owed());
+        let may_write = !matches!(target.transition, Action::Read(_)) && !constraints.has(target.spent);
+        if (is_owed || may_write)
+            && let Some(stored) = self.seen[usize::from(is_owed)].insert(state, &constraints, limits)?
+        {
+            self.queue.push_back((state, stored.clone()));
+        }
+        if is_due && !is_owed {
+            constraints.remove(target.spent);
+            self.next.insert(state, &constraints, limits)?;
+        }
+        Ok(())
+    }
+}
