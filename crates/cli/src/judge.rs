@@ -8,7 +8,7 @@ use crate::output::Output;
 use crate::say;
 use crate::trouble::Trouble;
 use std::slice;
-use whitewater_report::judged::{Brought, Judged, Report, Unreadable};
+use whitewater_report::judged::{Brought, Judged, Options, Report, Unreadable};
 
 /// Runs the command `judge`.
 pub(crate) fn judge(judge: &Judge, common: &Common) -> Exit {
@@ -21,10 +21,14 @@ fn try_judge(judge: &Judge, common: &Common) -> Result<Exit, Exit> {
         Exit::Usage
     };
     let text = read_history(&judge.file).map_err(|trouble| refuse(*trouble))?;
-    let history = Brought::read(&text).map_err(|Unreadable { place, message, help }| {
+    let unreadable = |Unreadable { place, message, help }| {
         refuse(Trouble::at(&judge.file, (place.line, place.column), &message).with_help(&help))
-    })?;
-    drop(text);
+    };
+    let mut options = Options::default();
+    options.initial.clone_from(&judge.initial);
+    options.deleted.clone_from(&judge.deleted);
+    options.independent = judge.independent;
+    let history = Brought::read_with(&text, &options).map_err(unreadable)?;
     if let Some(file) = judge.results.output.as_deref()
         && !is_standard(file)
         && is_among(file, slice::from_ref(&judge.file))
@@ -34,6 +38,15 @@ fn try_judge(judge: &Judge, common: &Common) -> Result<Exit, Exit> {
     }
     let mut output = Output::open(judge.results.output.as_deref(), common.color)?;
     let judged = history.judge(judge.budget);
+    if let (Judged::Violated { .. }, Some(place)) = (&judged, history.ambiguous_pairs()) {
+        options.independent = Some(true);
+        let keyed = Brought::read_with(&text, &options).map(|keyed| keyed.judge(judge.budget));
+        if matches!(keyed, Ok(Judged::Held | Judged::Undecided { .. })) {
+            let message = "the verdict depends on whether the values are [key value] pairs".to_owned();
+            let help = "pass --independent true if they are, or --independent false".to_owned();
+            return Err(unreadable(Unreadable { place, message, help }));
+        }
+    }
     let exit = match judged {
         Judged::Held if history.is_empty() => Exit::NothingRan,
         Judged::Held => Exit::Held,
@@ -50,7 +63,7 @@ fn try_judge(judge: &Judge, common: &Common) -> Result<Exit, Exit> {
         Format::Ndjson => output.text(&report.line(exit.code())),
     }
     if exit == Exit::NothingRan {
-        say("note: the file has no operations, so nothing was judged");
+        say("note: the file has no successful read or compare-and-set, so nothing was judged");
     }
     output.finish()?;
     Ok(exit)

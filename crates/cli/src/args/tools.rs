@@ -6,6 +6,7 @@ use crate::choices::{Language, SchemaFormat, SchemaOf, Topic};
 use clap::{Args as ClapArgs, ValueHint};
 use clap_complete::Shell;
 use std::path::PathBuf;
+use whitewater_report::judged::Literal;
 
 /// The folder with the campaigns that look for planted bugs.
 pub(crate) const CAMPAIGNS: &str = "campaign";
@@ -62,16 +63,27 @@ A test of a real cluster can write such a file. These lines are enough, with the
   {\"line\": \"operation\", \"operation\": \"put\", \"key\": \"x\", \"value\": 7, \"invoked_ns\": 10, \"answered_ns\": 20}
   {\"line\": \"operation\", \"operation\": \"get\", \"key\": \"x\", \"invoked_ns\": 30, \"answered_ns\": 40, \"result\": 0}
 
-Exit codes: 0 linearizable, 1 not linearizable, 2 the file cannot be read, 3 undecided within the budget, 4 the file has
-no operations";
+Limits: 256 MiB, 50 million values, 64 levels of nesting.
+
+Exit codes: 0 linearizable, 1 not linearizable, 2 the file cannot be read, 3 undecided within the budget,
+4 nothing to check (no operation returned a value)";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = JUDGE_HELP)]
 pub(crate) struct Judge {
-    /// Lines of JSON as --history writes them, or operations of Jepsen in EDN; - is standard input
+    /// A file from --history, or a Jepsen history as EDN, JSON or a text log; - is standard input
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
-    /// How many search steps each key may take; ten million take some seconds and less than 1 GB
+    /// The value of a key that was never written, as JSON or EDN [default: nil; 0 for --history files]
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true, value_hint = ValueHint::Other)]
+    pub(crate) initial: Option<Literal>,
+    /// The value of a deleted key [default: the initial value]
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true, value_hint = ValueHint::Other)]
+    pub(crate) deleted: Option<Literal>,
+    /// Whether Jepsen values are pairs of a key and a value [default: detected]
+    #[arg(long, value_name = "BOOL")]
+    pub(crate) independent: Option<bool>,
+    /// How many steps each search of a key may take; ten million take some seconds and less than 1 GB
     #[arg(long, default_value_t = 10_000_000, value_name = "STEPS", value_hint = ValueHint::Other)]
     pub(crate) budget: u64,
     #[command(flatten)]

@@ -58,12 +58,63 @@ fn a_stale_read_contradicts_the_write_before_it_in_every_form() {
 #[test]
 fn honest_runs_are_linearizable_in_every_form() {
     let folder = folder("judge-honest");
-    for seed in 1..=10 {
-        for name in ["run.ndjson", "run.edn"] {
-            let file = history(&folder, name, &seed.to_string(), &[]);
+    let mut passed = 0;
+    for seed in 1..=12 {
+        let files = ["run.ndjson", "run.edn"].map(|name| history(&folder, name, &seed.to_string(), &[]));
+        let lines = fs::read_to_string(&files[0]).expect("it is there");
+        let observes =
+            lines.lines().any(|line| line.contains(r#""result":""#) && !line.contains(r#":"put""#));
+        passed += usize::from(observes);
+        for file in files {
             let output = whitewater(&["judge", text(&file)]);
-            assert_eq!(output.status.code(), Some(0), "seed {seed}: {}{}", stdout(&output), stderr(&output));
+            let expected = Some(if observes { 0 } else { 4 });
+            assert_eq!(output.status.code(), expected, "seed {seed}: {}{}", stdout(&output), stderr(&output));
+            assert!(!stdout(&output).contains("note:"), "{}", stdout(&output));
         }
+    }
+    assert!(passed >= 8, "{passed}");
+}
+
+#[test]
+fn an_exported_history_that_lost_or_gained_lines_does_not_pass_silently() {
+    let whole =
+        fs::read_to_string(history(&folder("judge-cut"), "run.ndjson", "7", &[])).expect("it is there");
+    let lines: Vec<&str> = whole.lines().collect();
+    for (changed, cause) in [
+        (lines[..1].join("\n"), "truncated"),
+        (lines[..lines.len() - 1].join("\n"), "truncated"),
+        (whole[..whole.len() - 9].to_owned(), "truncated"),
+        (whole.repeat(2), "a second history"),
+    ] {
+        let output = judged(&changed, &[]);
+        assert_eq!(output.status.code(), Some(2));
+        assert!(stderr(&output).contains(cause), "{}", stderr(&output));
+    }
+    assert!(stdout(&judged(&whole.replace(lines[1], ""), &[])).contains("missing from the file"));
+}
+
+#[test]
+fn options_decide_what_the_file_leaves_open() {
+    let read = |value| format!("0 :invoke :read nil\n0 :ok :read {value}\n");
+    let deleted = format!("{}0 :invoke :delete nil\n0 :ok :delete nil\n{}", read("5"), read("nil"));
+    let writes = "0 :invoke :write [:x 1]\n0 :ok :write [:x 1]\n0 :invoke :write [:y 2]\n0 :ok :write [:y 2]";
+    let pairs = format!("{writes}\n{}", read("[:x 1]"));
+    let table: [(&str, &[&str], i32); 12] = [
+        (&read("-1"), &[], 1),
+        (&read("-1"), &["--initial", "-1"], 0),
+        (&read("nil"), &["--initial", "0"], 1),
+        (&read("\"\""), &["--initial", ""], 0),
+        (&read("\"a b\""), &["--initial", "a b"], 0),
+        (&read(":none"), &["--initial", ":none"], 0),
+        (&deleted, &["--initial", "5"], 1),
+        (&deleted, &["--initial", "5", "--deleted", "nil"], 0),
+        (&pairs, &[], 2),
+        (&pairs, &["--independent", "true"], 0),
+        (&pairs, &["--independent", "false"], 1),
+        (&pairs.replace(":y", ":x"), &[], 1),
+    ];
+    for (history, options, code) in table {
+        assert_eq!(judged(history, options).status.code(), Some(code), "{history} {options:?}");
     }
 }
 
@@ -82,7 +133,8 @@ fn a_test_of_a_real_cluster_needs_few_fields() {
     let nobody_wrote = judged(&format!("{HEADER}\n{put}\n{}", get(8)), &[]);
     let expected = "  x    standard input  2 operations on 1 key
   x linearizability   no order explains this answer   <- §8
-       line 4  get x, answered 8
+     > line 4  get x, answered 8
+       note: keys start as 0; if yours start as 8, set --initial
 ";
     assert_eq!((nobody_wrote.status.code(), stdout(&nobody_wrote).as_str()), (Some(1), expected));
 }
@@ -115,7 +167,7 @@ fn what_cannot_be_read_has_a_place_a_cause_and_a_remedy() {
     let table = [
         ("{\"a\": 1}".to_owned(), "1:1", "the file does not begin with a header"),
         (HEADER.replace('1', "2"), "1:1", "version 2 of this format is not known"),
-        (format!("{HEADER}\n{operation}"), "2:70", "EOF while parsing an object"),
+        (format!("{HEADER}\n{operation}"), "2:1", "the closing `}` is missing"),
         (format!("{HEADER}\n{operation}, \"result\": 4}}"), "2:1", "the field `answered_order` is missing"),
         (format!("{HEADER}\n{operation}, \"answered_order\": 6}}"), "2:1", "the field `result` is missing"),
         (
@@ -123,11 +175,11 @@ fn what_cannot_be_read_has_a_place_a_cause_and_a_remedy() {
             "2:1",
             "`answered_order` is 4, and `invoked_order` is 5",
         ),
-        ("\n{:process 0 :type :ok :f :read}".to_owned(), "2:1", "process 0 has not asked"),
-        (format!("{ask}\n {ask}"), "2:2", "process 0 asks before its operation of line 1 is over"),
-        (format!("{ask}{{:process 0, :type :info}}\n{ask}"), "2:1", "process 0 goes on after `:info`"),
+        ("\n{:process 0 :type :ok :f :read}".to_owned(), "2:1", "process 0 has no pending invocation"),
+        (format!("{ask}\n {ask}"), "2:2", "process 0 invokes again before its operation of line 1 completes"),
+        (format!("{ask}{{:process 0, :type :info}}\n{ask}"), "2:1", "process 0 continues after `:info`"),
         (ask.replace("read", "txn"), "1:1", "`:f :txn` is not an operation of a register"),
-        ("[{:process 0".to_owned(), "1:2", "the `}` to this is missing"),
+        ("[{:process 0".to_owned(), "1:2", "the closing `}` is missing"),
     ];
     for (history, place, message) in table {
         let output = judged(&history, &[]);

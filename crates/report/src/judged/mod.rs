@@ -1,46 +1,51 @@
-//! Judges a history of clients that comes from a file: from `--history`, from a test of a real cluster, or from Jepsen.
+//! Checks a client history from a file for linearizability.
+//!
+//! Every line of the file is judged, counted in a note, or refused with an error.
 //!
 //! | file | task |
 //! |---|---|
-//! | `lines.rs` | reads the lines of JSON that `--history` writes |
-//! | `edn.rs` | reads the values of EDN |
-//! | `jepsen.rs` | makes a history of Jepsen's operations |
+//! | `reader.rs`, `form.rs` | parse EDN and JSON |
+//! | `native.rs` | reads the format of `--history` |
+//! | `jepsen/` | reads Jepsen histories and logs |
+//! | `request.rs` | an operation, independent of the format |
+//! | `options.rs`, `model.rs` | what the operations mean |
+//! | `notes.rs` | what was skipped or inferred |
 //! | `result.rs` | the result as text and as JSON |
 
-mod edn;
+mod form;
 mod jepsen;
-mod lines;
+mod model;
+mod native;
+mod notes;
+mod options;
+mod reader;
+mod request;
 mod result;
 
+pub use options::{Literal, Options};
 pub use result::Report;
 
+use crate::words::printable;
+use form::Form;
+use model::Model;
+use notes::Notes;
+use reader::{Reader, Syntax};
+use request::{Request, rank_times};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt;
-use whitewater_check::judge::{Call, Judgement, contradiction, judge as search};
-use whitewater_check::operation::{Operation, Value};
-
-/// How many steps one search may take while the contradiction is made smaller. There are many of these searches.
-const STEPS_SMALLER: u64 = 1 << 17;
 
 /// The longest message about a file, in characters.
 const MESSAGE_MAX: usize = 300;
 
-/// What clients asked for and were answered, from a file.
+/// A client history that was read from a file.
 #[derive(Clone, Debug)]
 pub struct Brought {
     requests: Vec<Request>,
-    /// The names of the keys. Operations have their positions.
-    keys: Vec<String>,
-    /// The texts of the values. Operations have their positions. `None` if the values are numbers themselves.
-    values: Option<Vec<String>>,
-}
-
-/// An operation with its place in the file.
-#[derive(Clone, Copy, Debug)]
-struct Request {
-    place: Place,
-    who: Who,
-    call: Call,
+    /// The positions of each key's requests. Keys are in the order of their first use.
+    keys: Vec<Vec<usize>>,
+    model: Model,
+    notes: Notes,
+    ambiguous: Option<Place>,
 }
 
 /// A line and a column, counted from 1.
@@ -52,13 +57,10 @@ pub struct Place {
     pub column: usize,
 }
 
-/// Who asked for an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Who {
-    Unknown,
-    Client(u64),
-    Session(u64, u64),
-    Process(i64),
+impl Place {
+    fn of_line(line: usize) -> Self {
+        Self { line, column: 1 }
+    }
 }
 
 /// The reason why a file is not a history.
@@ -74,7 +76,7 @@ pub struct Unreadable {
 
 impl Unreadable {
     fn new(place: Place, message: impl Into<String>, help: impl Into<String>) -> Self {
-        let message = message.into().chars().take(MESSAGE_MAX).collect();
+        let message = printable(&message.into()).chars().take(MESSAGE_MAX).collect();
         Self { place, message, help: help.into() }
     }
 }
@@ -86,7 +88,7 @@ pub enum Judged {
     Held,
     /// No order explains the answers.
     Violated {
-        /// The requests that contradict each other, as positions in the history.
+        /// The requests that contradict each other, as positions in the history. The offending one is last.
         contradiction: Vec<usize>,
     },
     /// The search ran out of steps for these keys, and no other key is violated.
@@ -97,156 +99,88 @@ pub enum Judged {
 }
 
 impl Brought {
-    /// Reads a history: lines of JSON as `--history` writes them, or operations of Jepsen in EDN.
+    /// Reads a history in the format of `--history`, or a Jepsen history as EDN, JSON or a text log.
     ///
     /// # Errors
     ///
-    /// Returns the first place that cannot be read, with the reason.
+    /// Returns a place that cannot be read, with the reason.
     pub fn read(text: &str) -> Result<Self, Unreadable> {
-        match is_json(text) {
-            true => lines::read(text),
-            false => jepsen::read(text),
-        }
+        Self::read_with(text, &Options::default())
     }
 
-    /// Returns true if there is nothing to judge.
+    /// The same as [`Self::read`], with options.
+    ///
+    /// # Errors
+    ///
+    /// Returns a place that cannot be read, with the reason.
+    pub fn read_with(text: &str, options: &Options) -> Result<Self, Unreadable> {
+        let mut text = Cow::from(text.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}'));
+        if text.contains('\r') {
+            text = text.replace("\r\n", "\n").replace('\r', "\n").into();
+        }
+        let Some(syntax) = Syntax::of(&text) else { return jepsen::read_log(&text)?.finish(options) };
+        let (mut lines, mut events) = (native::Lines::default(), jepsen::Events::default());
+        let mut is_native = None;
+        Reader::new(&text, syntax).each(|place, form| {
+            let has = |field| form.get(field).is_some();
+            let detect = || syntax == Syntax::Json && (has("format") || !has("type") && !has("f"));
+            if *is_native.get_or_insert_with(detect) {
+                lines.add(place, form)
+            } else {
+                events.add(place, form)
+            }
+        })?;
+        if is_native == Some(true) { lines.finish(options) } else { events.finish(options) }
+    }
+
+    fn new(mut requests: Vec<Request>, model: Model, mut notes: Notes) -> Result<Self, Unreadable> {
+        rank_times(&mut requests);
+        let mut by_key: BTreeMap<&Form, Vec<usize>> = BTreeMap::new();
+        for (position, request) in requests.iter().enumerate() {
+            by_key.entry(&request.key).or_default().push(position);
+        }
+        let mut names = BTreeMap::new();
+        let lookalike = by_key.keys().find_map(|&key| Some((names.insert(key.name()?, key)?, key)));
+        if let Some((first, second)) = lookalike {
+            notes.add(format!("{} and {} are different keys", first.brief(), second.brief()));
+        }
+        let mut keys: Vec<Vec<usize>> = by_key.into_values().collect();
+        keys.sort();
+        let history = Self { requests, keys, model, notes, ambiguous: None };
+        history.keys.iter().try_for_each(|key| history.model.validate(&history.select(key)))?;
+        Ok(history)
+    }
+
+    /// Returns true if there is nothing to judge: no operation returned a value, so every order is legal.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.requests.is_empty()
+        self.requests.iter().all(|request| request.result.is_none())
     }
 
-    /// Judges the history with at most `budget` search steps for each key.
+    /// The first write, if all writes have pairs that were read as plain values but may be `[key value]`.
+    /// [`Options::independent`] decides.
+    #[must_use]
+    pub fn ambiguous_pairs(&self) -> Option<Place> {
+        self.ambiguous
+    }
+
+    /// Judges the history with at most `budget` steps for each search of a key.
     #[must_use]
     pub fn judge(&self, budget: u64) -> Judged {
-        let mut on_key: BTreeMap<u32, Vec<Call>> = BTreeMap::new();
-        for Request { call, .. } in &self.requests {
-            on_key.entry(call.operation.key()).or_default().push(*call);
-        }
         let mut undecided = Vec::new();
-        for (key, calls) in on_key {
-            match search(&calls, budget) {
-                Judgement::Legal => {}
-                Judgement::Undecided => undecided.push(self.key(key).to_owned()),
-                Judgement::Illegal { before, stuck, .. } => {
-                    let all: Vec<usize> = (0..self.requests.len())
-                        .filter(|&request| self.requests[request].call.operation.key() == key)
-                        .collect();
-                    let mut few = contradiction(&calls, key, budget.min(STEPS_SMALLER));
-                    if few.is_empty() {
-                        few = [before, stuck].concat();
-                        few.sort_by_key(|&call| calls[call].invoked);
-                    }
-                    let contradiction = few.into_iter().map(|call| all[call]).collect();
-                    return Judged::Violated { contradiction };
+        for key in &self.keys {
+            match self.model.check(&self.select(key), budget) {
+                Ok(None) => {}
+                Ok(Some(few)) => {
+                    return Judged::Violated { contradiction: few.into_iter().map(|row| key[row]).collect() };
                 }
+                Err(_) => undecided.push(self.requests[key[0]].key_name()),
             }
         }
         if undecided.is_empty() { Judged::Held } else { Judged::Undecided { keys: undecided } }
     }
 
-    fn key(&self, key: u32) -> &str {
-        &self.keys[key as usize]
+    fn select(&self, positions: &[usize]) -> Vec<&Request> {
+        positions.iter().map(|&position| &self.requests[position]).collect()
     }
-
-    fn value(&self, value: Value) -> Shown<'_> {
-        match self.values.as_ref().and_then(|values| values.get(usize::try_from(value).ok()?)) {
-            Some(text) => Shown::Text(text),
-            None => Shown::Number(value),
-        }
-    }
-
-    /// A request and its answer in words.
-    fn words(&self, request: usize) -> String {
-        let Request { who, call: Call { operation, answered, .. }, .. } = self.requests[request];
-        let (key, value) = (self.key(operation.key()), |value| self.value(value));
-        let asked = match operation {
-            Operation::Get { .. } => format!("get {key}"),
-            Operation::Put { value: new, .. } => format!("put {key} = {}", value(new)),
-            Operation::Append { value: new, .. } => format!("append {key} + {}", value(new)),
-            Operation::CompareAndSet { expected, value: new, .. } => {
-                format!("cas {key} {} -> {}", value(expected), value(new))
-            }
-        };
-        let answer = match (operation, answered) {
-            (_, None) => "no answer".to_owned(),
-            (Operation::Put { .. }, Some((_, 0))) => "done".to_owned(),
-            (Operation::CompareAndSet { .. }, Some((_, result))) => format!("found {}", value(result)),
-            (_, Some((_, result))) => format!("answered {}", value(result)),
-        };
-        format!("{who}{asked}, {answer}")
-    }
-}
-
-/// A value as it stands in the file.
-enum Shown<'a> {
-    Text(&'a str),
-    Number(Value),
-}
-
-impl fmt::Display for Shown<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Text(text) => f.write_str(text),
-            Self::Number(number) => write!(f, "{number}"),
-        }
-    }
-}
-
-impl fmt::Display for Who {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unknown => Ok(()),
-            Self::Client(client) => write!(f, "c{client} "),
-            Self::Session(client, serial) => write!(f, "c{client}#{serial} "),
-            Self::Process(process) => write!(f, "process {process} "),
-        }
-    }
-}
-
-/// Names that operations refer to by number.
-#[derive(Debug, Default)]
-struct Names {
-    numbers: BTreeMap<String, usize>,
-    names: Vec<String>,
-}
-
-impl Names {
-    fn number(&mut self, name: &str) -> usize {
-        if let Some(&number) = self.numbers.get(name) {
-            return number;
-        }
-        let number = self.names.len();
-        self.numbers.insert(name.to_owned(), number);
-        self.names.push(name.to_owned());
-        number
-    }
-
-    /// The number of a key.
-    fn key(&mut self, name: &str) -> u32 {
-        u32::try_from(self.number(name)).expect("a file has fewer keys than bytes")
-    }
-}
-
-/// Replaces the times of the calls by their positions among all invocations and answers. Of events at the same time the
-/// invocations come first, so that operations overlap if it is not known which of them was earlier.
-fn order(requests: &mut [Request]) {
-    let mut events: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * requests.len());
-    for (position, Request { call, .. }) in requests.iter().enumerate() {
-        events.push((call.invoked, false, position));
-        events.extend(call.answered.map(|(time, _)| (time, true, position)));
-    }
-    events.sort_unstable();
-    for (order, (_, is_answer, position)) in (1..).zip(events) {
-        let Call { invoked, answered, .. } = &mut requests[position].call;
-        match answered.as_mut().filter(|_| is_answer) {
-            Some((time, _)) => *time = order,
-            None => *invoked = order,
-        }
-    }
-}
-
-/// Returns true if the text begins like an object of JSON. Keys of EDN are no strings here.
-fn is_json(text: &str) -> bool {
-    let inside = text.trim_start_matches('\u{feff}').trim_start().strip_prefix('{');
-    inside.is_some_and(|rest| rest.trim_start().starts_with(['"', '}']))
 }

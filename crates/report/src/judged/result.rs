@@ -1,9 +1,10 @@
 //! The result of judging a history, as text and as JSON.
 
+use super::request::Request;
 use super::{Brought, Judged, Place};
 use crate::page::{Flow, Page, Style};
 use crate::tagged::{Tagged, document, json_line};
-use crate::words::{counted, grouped};
+use crate::words::{counted, grouped, printable};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use whitewater_check::property::Property;
@@ -39,6 +40,8 @@ struct Operation {
     /// The lines of the operations that were answered before this one was asked for. Those that come before one of
     /// them are left out.
     after: Vec<usize>,
+    completion_line: Option<usize>,
+    offending: bool,
 }
 
 #[derive(Serialize)]
@@ -51,6 +54,7 @@ struct Document<'a> {
     property: Option<&'static str>,
     contradiction: Vec<Operation>,
     undecided: &'a [String],
+    notes: Vec<String>,
     budget: u64,
     exit: u8,
 }
@@ -77,6 +81,9 @@ impl Report<'_> {
                 page.plain(text).end_line();
                 page.add(Style::Dim, "       --budget allows more").end_line();
             }
+        }
+        for note in self.notes() {
+            page.add(Style::Dim, format!("       note: {note}")).end_line();
         }
         page
     }
@@ -118,13 +125,14 @@ impl Report<'_> {
             property,
             contradiction,
             undecided,
+            notes: self.notes(),
             budget: self.budget,
             exit,
         }
     }
 
     fn unanswered(&self) -> usize {
-        self.history.requests.iter().filter(|request| request.call.answered.is_none()).count()
+        self.history.requests.iter().filter(|request| request.completed.is_none()).count()
     }
 
     fn size(&self) -> String {
@@ -137,7 +145,8 @@ impl Report<'_> {
     }
 
     fn violation(&self) -> Page {
-        let operations = self.contradiction();
+        let all = self.contradiction();
+        let (hidden, operations) = all.split_at(all.len().saturating_sub(SHOWN_MAX));
         let lines: BTreeSet<usize> = operations.iter().map(|operation| operation.line).collect();
         let place = |operation: &Operation| match lines.len() == operations.len() {
             true => format!("line {}", operation.line),
@@ -158,14 +167,19 @@ impl Report<'_> {
         let mut page = Page::new();
         let section = Property::Linearizability.section();
         page.plain("  ").add(Style::Bad, format!("x {}", Property::Linearizability.name()));
-        let count = match operations.len() {
+        let count = match all.len() {
             1 => "no order explains this answer".to_owned(),
             many => format!("no order explains these {many} operations"),
         };
         page.plain(format!("   {count}")).add(Style::Dim, format!("   <- {section}")).end_line();
-        for operation in operations.iter().take(SHOWN_MAX) {
+        if !hidden.is_empty() {
+            let text = format!("       ({} earlier: --format json lists all)", hidden.len());
+            page.add(Style::Dim, text).end_line();
+        }
+        for operation in operations {
             let (place, after) = (place(operation), after(operation));
-            page.add(Style::Dim, format!("       {place:<places$}  "));
+            page.plain("     ").add(Style::Bad, if operation.offending { ">" } else { " " });
+            page.add(Style::Dim, format!(" {place:<places$}  "));
             let text = if after.is_empty() {
                 operation.text.clone()
             } else {
@@ -173,26 +187,47 @@ impl Report<'_> {
             };
             page.plain(text).flowing(Style::Dim, Flow::Spare, after).end_line();
         }
-        if let more @ 1.. = operations.len().saturating_sub(SHOWN_MAX) {
-            page.add(Style::Dim, format!("       and {more} more: --format json has all")).end_line();
-        }
         page
+    }
+
+    fn notes(&self) -> Vec<String> {
+        self.initial_hint().into_iter().chain(self.history.notes.lines()).collect()
+    }
+
+    /// A hint if the offending operation preceded all writes, so that the initial value may be wrong.
+    fn initial_hint(&self) -> Option<String> {
+        let Judged::Violated { contradiction } = self.judged else { return None };
+        let Brought { requests, model, .. } = self.history;
+        let offender = &requests[*contradiction.last()?];
+        let value = offender.result.as_ref().filter(|&value| *value != model.initial)?;
+        let is_first = requests.iter().filter(|other| other.key == offender.key).all(|other| {
+            other.argument().is_none() || other.completed.is_none_or(|time| time > offender.invoked)
+        });
+        let (initial, value) = (model.initial.brief(), value.brief());
+        let hint = format!("keys start as {initial}; if yours start as {value}, set --initial");
+        (is_first && !model.arithmetic && !offender.is_append()).then(|| printable(&hint))
     }
 
     /// The operations that contradict each other.
     fn contradiction(&self) -> Vec<Operation> {
         let Judged::Violated { contradiction } = self.judged else { return Vec::new() };
-        let call = |request: usize| self.history.requests[request].call;
-        let came = |earlier: usize, later: usize| {
-            call(earlier).answered.is_some_and(|(answered, _)| answered < call(later).invoked)
+        let requests = self.history.select(contradiction);
+        let mut completed: Vec<&Request> =
+            requests.iter().copied().filter(|one| one.completed.is_some()).collect();
+        completed.sort_by_key(|request| request.completed);
+        let operation = |(row, request): (usize, &&Request)| {
+            let before = &completed[..completed.partition_point(|one| one.completed < Some(request.invoked))];
+            let mut last_invoked = 0;
+            let direct = before.iter().rev().take_while(|other| {
+                last_invoked = other.invoked.max(last_invoked);
+                other.completed > Some(last_invoked)
+            });
+            let mut after: Vec<usize> = direct.map(|other| other.place.line).collect();
+            after.sort_unstable();
+            let Request { place: Place { line, column }, completion_line, .. } = **request;
+            let offending = row + 1 == requests.len();
+            Operation { line, column, text: request.describe(), after, completion_line, offending }
         };
-        let operation = |&request: &usize| {
-            let Place { line, column } = self.history.requests[request].place;
-            let before = || contradiction.iter().copied().filter(|&other| came(other, request));
-            let last = before().filter(|&other| !before().any(|between| came(other, between)));
-            let after = last.map(|other| self.history.requests[other].place.line).collect();
-            Operation { line, column, text: self.history.words(request), after }
-        };
-        contradiction.iter().map(operation).collect()
+        requests.iter().enumerate().map(operation).collect()
     }
 }

@@ -2,6 +2,7 @@
 
 mod by_hand;
 mod forms;
+mod histories;
 mod replayed;
 mod report;
 mod zoo;
