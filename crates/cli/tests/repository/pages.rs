@@ -96,6 +96,18 @@ fn the_page_of_the_command_is_true() {
     assert!(follow("crates/cli/README.md") >= 8);
 }
 
+/// The pages of the manual.
+fn manual() -> Vec<String> {
+    const FOLDER: &str = "crates/whitewater/docs";
+    let files = fs::read_dir(Path::new(ROOT).join(FOLDER)).unwrap().flatten();
+    files.map(|file| format!("{FOLDER}/{}", file.file_name().display())).collect()
+}
+
+#[test]
+fn the_manual_is_true() {
+    assert!(manual().iter().map(|name| follow(name)).sum::<usize>() >= 3);
+}
+
 #[test]
 fn the_first_screen_leads_everywhere() {
     let text = page("README.md");
@@ -113,7 +125,10 @@ fn links_between_pages_lead_somewhere() {
         "crates/cli/README.md",
         "crates/whitewater/README.md",
         "reports/README.md",
-    ] {
+    ]
+    .into_iter()
+    .chain(manual().iter().map(String::as_str))
+    {
         let text = page(name);
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| !link.contains("://") && !link.starts_with('#')) {

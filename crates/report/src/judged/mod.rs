@@ -151,10 +151,10 @@ impl Brought {
         Ok(history)
     }
 
-    /// Returns true if there is nothing to judge: no operation returned a value, so every order is legal.
+    /// Returns true if there is nothing to judge: no operation completed.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.requests.iter().all(|request| request.result.is_none())
+        self.requests.iter().all(|request| request.completed.is_none())
     }
 
     /// The first write, if all writes have pairs that were read as plain values but may be `[key value]`.

@@ -191,7 +191,9 @@ impl Report<'_> {
     }
 
     fn notes(&self) -> Vec<String> {
-        self.initial_hint().into_iter().chain(self.history.notes.lines()).collect()
+        let is_blind = self.history.requests.iter().all(|request| request.result.is_none());
+        let blind = is_blind.then(|| "no operation returned a value, so every order is legal".to_owned());
+        self.initial_hint().into_iter().chain(blind).chain(self.history.notes.lines()).collect()
     }
 
     /// A hint if the offending operation preceded all writes, so that the initial value may be wrong.
