@@ -16,7 +16,7 @@
 //! | a node applied an entry, a client was answered | `applied`, `clients` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
-//! | the cluster makes no progress | `stalled`, `unelected` |
+//! | the cluster makes no progress | `stalled`, `unelected`, `removed` |
 //!
 //! `begins` chooses the first claims, `slice` works through them, `chosen` selects the lines, and `words` turns values
 //! into text.
@@ -30,6 +30,7 @@ mod holds;
 mod led;
 mod lost;
 mod received;
+mod removed;
 mod slice;
 mod snapshots;
 mod stalled;

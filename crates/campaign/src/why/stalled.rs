@@ -29,6 +29,7 @@ impl Slice<'_> {
             self.tell_of(200, place, "§5.6", format!("faults end, and {} are left to themselves", list(up)));
         }
         self.all().for_each(|node| self.plight(node, last));
+        self.all().for_each(|node| self.halts(node, since, last));
         self.unelected(since);
         self.all().for_each(|node| self.ignores_newer_term(node, last));
         self.rejections(since);
@@ -95,6 +96,15 @@ impl Slice<'_> {
             DiskState::Full => "is full",
         };
         self.since(own(What::Disk(plight.disk)), format!("the disk of {node} {disk} to the end"));
+    }
+
+    /// Reports a node that halts after faults have ended, and is down at the end.
+    fn halts(&mut self, node: NodeId, since: usize, last: Moment) {
+        let halts = |record: &Record| record.node == node && record.what == What::Halted;
+        let halt = self.records(since, usize::MAX).rfind(|(_, record)| halts(record));
+        if let Some((place, _)) = halt.filter(|_| !self.film.frame(node, last).up) {
+            self.tell_of(210, place, "", format!("{node} halts"));
+        }
     }
 
     /// Reports a condition that has lasted since the last matching record.

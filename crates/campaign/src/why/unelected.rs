@@ -64,6 +64,7 @@ impl Slice<'_> {
                     self.tell_of(150, place, "§5.2", text);
                 }
                 None if !elected && self.asks_for_pre_votes(node, since) => {}
+                None if self.blocks_election_after_removal(node, since) => {}
                 None if !elected
                     && self.leaders(last).iter().all(|(_, of)| *of < self.film.frame(node, last).term) =>
                 {
