@@ -6,6 +6,7 @@ use crate::family::Family;
 use crate::measure::{Histogram, Measure};
 use crate::story::Story;
 use crate::trace::Record;
+use crate::world::expectations::SETTLES_IF_IT_CAN;
 use whitewater_check::finding::{Early, Finding};
 use whitewater_check::history::History;
 use whitewater_check::markers::Markers;
@@ -75,10 +76,9 @@ pub enum Settling {
     NotReached,
     /// The cluster settled: a new request was answered, and the live nodes agree.
     Settled,
-    /// The cluster did not settle, although a quorum of live nodes could hear each other.
+    /// The cluster did not settle, and no injected fault accounts for that.
     Stalled,
-    /// The cluster did not settle, and Raft does not promise that it does: no quorum of live nodes could hear each
-    /// other, a disk was wiped, or a leader without CheckQuorum heard nobody and kept the others from electing one.
+    /// The cluster did not settle, and an injected fault excuses it. [`Verdict::excuse`] gives the reason.
     Impossible,
 }
 
@@ -117,6 +117,13 @@ impl Verdict {
             (false, true) => Outcome::Unmet,
             (false, false) => Outcome::Held,
         }
+    }
+
+    /// Why the cluster did not have to settle, if the run ended as [`Settling::Impossible`].
+    #[must_use]
+    pub fn excuse(&self) -> Option<&str> {
+        let excused = self.expected.iter().find(|expected| expected.what == SETTLES_IF_IT_CAN)?;
+        Some(&excused.measured)
     }
 
     /// The expectations that this run did not meet.

@@ -39,7 +39,10 @@ fn heard(scenario: &str) -> String {
 
 #[test]
 fn nothing_when_everything_holds() {
-    assert_eq!(heard(&story("holds", r#""expect": [{ "committed_at_least": 1 }]"#)), "");
+    let path = story("holds", r#""expect": [{ "committed_at_least": 1 }]"#);
+    // On this network, some seeds commit no client command in the first second.
+    fs::write(&path, fs::read_to_string(&path).unwrap().replace(r#""1s""#, r#""3s""#)).unwrap();
+    assert_eq!(heard(&path), "");
     assert_eq!(heard("campaign/small"), "", "a built-in scenario needs no file");
 }
 

@@ -92,6 +92,20 @@ fn programs_are_told_of_a_stall_as_of_any_kind() {
     assert!(stdout(&output).contains("    shrunk "), "{}", stdout(&output));
 }
 
+#[test]
+fn the_membership_deadlock_of_noraft_is_found_shrunk_and_explained() {
+    let reports = folder("stalls-noraft");
+    let campaign = ["fuzz", "campaign/membership", "--system", "noraft", "--seeds", "295..295"];
+    let output = whitewater(&[&campaign[..], &["--report-dir", text(&reports)]].concat());
+    let said = stdout(&output);
+    assert_eq!(output.status.code(), Some(3), "{said}");
+    for part in ["5 -> 2 nodes", "which removes it as a voter", "steps down", "still uses joint voters"] {
+        assert!(said.contains(part), "{part}: {said}");
+    }
+    let blamed: Vec<&str> = said.lines().filter(|line| line.contains("breaks")).collect();
+    assert!(matches!(blamed[..], [line] if line.contains("times out and starts no election")), "{said}");
+}
+
 /// The leader believes that the emptied server holds everything, and never sends it again.
 #[test]
 fn a_cluster_that_goes_on_without_an_emptied_disk_is_not_said_to_stand_still() {
@@ -106,6 +120,7 @@ fn a_cluster_that_goes_on_without_an_emptied_disk_is_not_said_to_stand_still() {
     let output = whitewater(&["run", text(&file)]);
     let said = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{said}");
-    let remark = "a disk was emptied; n1 leads and answers new requests, and these nodes do not catch up: n3";
+    let remark = "a wipe erased the log of n3, and a leader need not resend acknowledged entries; \
+                  n1 leads and answers new requests, and these nodes do not catch up: n3";
     assert!(said.contains(remark), "{said}");
 }

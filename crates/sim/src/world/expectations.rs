@@ -25,6 +25,8 @@ impl<S: System> World<S> {
             .filter(|(_, expect)| is_judged(expect))
             .map(|(number, expect)| self.measure_one(number, expect))
             .collect();
+        measured
+            .extend(self.excuse().map(|excuse| Measured { held: true, ..own(SETTLES_IF_IT_CAN, excuse) }));
         if violated.is_some() || expects_violation {
             return measured;
         }
@@ -35,8 +37,6 @@ impl<S: System> World<S> {
         if let Some(stalled) = stalled {
             measured.extend(stalled.facts.into_iter().map(|fact| own(SETTLES, fact.text)));
         }
-        measured
-            .extend(self.excuse().map(|excuse| Measured { held: true, ..own(SETTLES_IF_IT_CAN, excuse) }));
         measured
     }
 
@@ -79,11 +79,10 @@ impl<S: System> World<S> {
                 let measured = tally.first_leader.map_or("no leader".to_owned(), span);
                 once(held, format!("leader within {}", span(*limit)), measured)
             }
-            Expect::CommittedAtLeast(least) => once(
-                tally.commits >= *least,
-                format!("committed at least {least}"),
-                tally.commits.to_string(),
-            ),
+            Expect::CommittedAtLeast(least) => {
+                let commits = tally.commits.saturating_sub(self.committed_probes());
+                once(commits >= *least, format!("committed at least {least}"), commits.to_string())
+            }
             Expect::Finally(predicate) => {
                 let held = predicate.holds(&self.view());
                 once(held, format!("finally {predicate}"), if held { "yes" } else { "no" }.to_owned())

@@ -6,6 +6,7 @@
 use crate::plan::Plan;
 use crate::replica::System;
 use crate::world::World;
+use crate::world::configurations::Committed;
 use crate::world::orders::Wish;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Observe;
@@ -16,8 +17,9 @@ use whitewater_check::types::{Index, NodeId, Term};
 pub(crate) struct Roster {
     /// The members that the cluster began with, if it can change them.
     pub(crate) founders: Option<Membership>,
-    /// For each node, the last configuration that it has shown, if the members can change. A node that forgets it is no
-    /// excuse for a cluster that stalls.
+    /// The configurations in the committed log, by which liveness is judged.
+    pub(crate) committed: Committed,
+    /// For each node, the last configuration that it has shown. Used only to choose the targets of actions.
     known: Vec<Membership>,
     /// What the administrator waits for, and how often he has wanted something so far.
     pub(crate) wishes: Vec<Wish>,
@@ -27,7 +29,9 @@ pub(crate) struct Roster {
 impl Roster {
     pub(crate) fn new(plan: &Plan) -> Self {
         let known = vec![Membership::default(); usize::from(plan.nodes)];
-        Self { founders: plan.founders(), known, wishes: Vec::new(), wished: 0 }
+        let founders = plan.founders();
+        let committed = Committed::new(founders.unwrap_or(Membership::of_first(u32::from(plan.nodes))));
+        Self { founders, committed, known, wishes: Vec::new(), wished: 0 }
     }
 
     /// A node has shown the configuration that it uses.
@@ -60,20 +64,6 @@ impl<S: System> World<S> {
         let Some(founders) = self.roster.founders else { return self.everybody() };
         let best = || self.voters().max_by_key(|node| self.last_entry(*node));
         self.leader().or_else(best).map_or(founders, |node| self.membership_at(node))
-    }
-
-    /// Who can elect a leader among `nodes`: for each voter, the members that it uses, and those of the nodes that would vote
-    /// for it, because their logs are not newer than its own. In a cluster that never changes, any majority can.
-    pub(crate) fn electorates(&self, nodes: u64) -> Vec<(Membership, u64)> {
-        if self.roster.founders.is_none() {
-            return vec![(self.everybody(), nodes)];
-        }
-        let electorate = |candidate: NodeId| {
-            let log = self.last_entry(candidate);
-            let would_vote = self.node_set(|node| self.last_entry(node) <= log);
-            (self.roster.known[candidate.slot()], nodes & would_vote)
-        };
-        self.voters().filter(|node| nodes & node.bit() != 0).map(electorate).collect()
     }
 
     /// The live nodes that vote in the configuration that they use.

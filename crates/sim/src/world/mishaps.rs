@@ -12,6 +12,7 @@ use crate::replica::System;
 use crate::trace::{Detail, DiskState, What};
 use crate::words::{Alarm, Leases};
 use crate::world::World;
+use crate::world::excuse::Wipe;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
@@ -233,10 +234,11 @@ impl<S: System> World<S> {
 
     /// Crashes a node and empties its disk.
     pub(crate) fn wipe(&mut self, node: NodeId) {
-        self.nemesis.wiped = true;
         self.crash(node);
         let environment = &mut self.environment;
-        environment.processes[node.slot()].disk.wipe();
+        let disk = &mut environment.processes[node.slot()].disk;
+        self.nemesis.wipes.push(Wipe { node, term: disk.hard_state().term, last_index: disk.last_index() });
+        disk.wipe();
         environment.note(node, What::Disk(DiskState::Wiped), Detail::default());
         if environment.checked {
             let at = environment.at(node);

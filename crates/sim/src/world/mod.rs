@@ -4,10 +4,13 @@
 //! Faults, the timeline and the end of a run have files of their own.
 
 pub(crate) mod calls;
+pub(crate) mod configurations;
 pub(crate) mod contact;
 pub mod culprit;
+pub(crate) mod excuse;
 pub mod expectations;
 pub(crate) mod faults;
+pub(crate) mod health;
 pub(crate) mod instant;
 pub(crate) mod judge;
 pub(crate) mod members;
@@ -40,6 +43,7 @@ use crate::trace::{Detail, What};
 use crate::verdict::Rung;
 use crate::words::{Alarm, Timer};
 use crate::world::contact::Contact;
+use crate::world::excuse::LastHeard;
 use crate::world::instant::Instant;
 use crate::world::members::Roster;
 use crate::world::nemesis::Nemesis;
@@ -65,6 +69,7 @@ pub(crate) struct World<S: System> {
     pub watch: Watch,
     pub contact: Contact,
     pub settle: Option<Settle>,
+    pub last_heard: LastHeard,
     pub roster: Roster,
     pub instant: Instant,
     /// Whether the time of faults is over in a run without a settle phase.
@@ -100,6 +105,7 @@ impl<S: System> World<S> {
             watch: Watch::new(&plan),
             contact: Contact::default(),
             settle: None,
+            last_heard: LastHeard::default(),
             roster: Roster::new(&plan),
             instant: Instant::default(),
             is_told: false,
@@ -317,6 +323,7 @@ impl<S: System> World<S> {
         let event = match input {
             Input::Message(slot) => {
                 let from = environment.note_received(at, slot);
+                self.last_heard.note(from, at.node, at.time);
                 if self.contact.concerns(at.node) {
                     self.contact.hears(at, from, environment.messages[slot].brief.term);
                 }
@@ -416,7 +423,10 @@ impl<S: System> World<S> {
             }
         }
         replica.seen();
-        self.roster.note(node, replica.membership());
+        if self.roster.founders.is_some() {
+            self.roster.note(node, replica.membership());
+            self.roster.committed.advance(replica, &look, &environment.processes);
+        }
         if environment.saw(node, &look) | self.contact.concerns(node) {
             self.judge_contact(at, &look);
         }

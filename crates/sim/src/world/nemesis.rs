@@ -10,6 +10,7 @@ use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::replica::System;
 use crate::world::World;
+use crate::world::excuse::Wipe;
 use crate::world::faults::Sequel;
 use whitewater_check::types::Nanos;
 
@@ -29,8 +30,8 @@ pub(crate) struct Nemesis {
     pub sequels: Vec<Sequel>,
     /// The nodes whose clocks were ever set to another rate, as bits.
     pub drifting: u64,
-    /// Whether any disk was ever wiped.
-    pub wiped: bool,
+    /// The wipes so far.
+    pub wipes: Vec<Wipe>,
     /// How many cuts and interceptions there were.
     ids: u32,
     stopped: bool,
@@ -65,7 +66,7 @@ impl Nemesis {
             streams: streams.collect(),
             sequels: Vec::new(),
             drifting: 0,
-            wiped: false,
+            wipes: Vec::new(),
             ids: 0,
             stopped: false,
         }

@@ -17,23 +17,21 @@
 
 use crate::chance::Purpose;
 use crate::disk::Condition;
-use crate::environment::Environment;
 use crate::plan::{Act, Target};
 use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::replica::System;
+use crate::text::names;
 use crate::trace::What;
 use crate::verdict::Settling;
 use crate::world::World;
+use crate::world::excuse::LastHeard;
 use crate::world::expectations::span;
 use crate::world::faults::Standing;
-use crate::world::quorum::hearing_quorum;
 use crate::world::targets::draw_some;
 use whitewater_check::finding::{Fact, Finding};
-use whitewater_check::membership::Membership;
-use whitewater_check::observe::Observe;
 use whitewater_check::property::Property;
-use whitewater_check::types::{At, Command, Nanos, NodeId};
+use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
 
 /// How many times the longest election timeout each stage may take.
 const PATIENCE: Nanos = 20;
@@ -50,6 +48,12 @@ const PROBE: Nanos = 100_000_000;
 pub(crate) struct Settle {
     /// The new request that must be answered.
     probe: Command,
+    /// The session of the first such request. The scenario's clients have lower numbers.
+    first_session: u32,
+    /// The nodes that the simulator keeps down in this stage.
+    pub kept_down: u64,
+    /// The leader at the start of this stage, and its term.
+    pub first_leader: Option<(NodeId, Term)>,
     /// When the current stage began, and the last step before it.
     pub began: At,
     /// When the current stage must have ended.
@@ -86,18 +90,22 @@ impl<S: System> World<S> {
     /// Handles the end of the time of faults, or of the time for a stage of the settle phase.
     pub(crate) fn end_of_phase(&mut self) {
         if !self.plan.settles {
+            self.environment.gauges.rest(self.environment.now, self.environment.clients.answers());
             self.is_told = true;
             return;
         }
         let Some(settle) = &self.settle else { return self.begin_to_settle() };
         if settle.end.is_none() && self.environment.now >= settle.deadline {
-            let end = if self.obstruction().is_some() { End::Impossible } else { End::Stalled };
+            let end = if self.find_excuse().is_some() { End::Impossible } else { End::Stalled };
             self.settle = self.settle.map(|settle| Settle { end: Some(end), ..settle });
         }
     }
 
     fn begin_to_settle(&mut self) {
         self.nemesis.stop();
+        if !self.timeline.standing.is_empty() {
+            self.last_heard = LastHeard::recording(self.plan.nodes);
+        }
         let standing = Standing::of(&self.timeline.standing);
         let environment = &mut self.environment;
         environment.gauges.rest(environment.now, environment.clients.answers());
@@ -120,9 +128,15 @@ impl<S: System> World<S> {
         let able = self.able();
         let back = self.draw_who_comes_back(able);
         self.tell_settling(back, everybody & !back);
-        self.each(everybody & !back, Self::crash);
+        self.keep_down(everybody & !back);
         self.resume(back & !standing.paused);
         self.restart(back);
+    }
+
+    /// Crashes nodes until the last stage.
+    fn keep_down(&mut self, nodes: u64) {
+        self.settle.iter_mut().for_each(|settle| settle.kept_down |= nodes);
+        self.each(nodes, Self::crash);
     }
 
     /// Draws which nodes come back: all nodes that can, or in half of the runs a majority of them. If standing faults
@@ -136,8 +150,7 @@ impl<S: System> World<S> {
         let hears = |nodes: u64| {
             let standing = Standing::of(&self.timeline.standing);
             let working = nodes & !(standing.paused | standing.stalled | standing.broken);
-            let all = Membership::of_first(u32::from(self.plan.nodes));
-            hearing_quorum(all, working, |a, b| self.hear_each_other(a, b)) != 0
+            self.quorum_among(working) != 0
         };
         if luck.draw(0) & 1 == 1 && hears(majority) { majority } else { able }
     }
@@ -165,7 +178,14 @@ impl<S: System> World<S> {
         self.environment.schedule(patience, Scheduled::End);
         let began = self.environment.at(self.acting);
         let deadline = began.time.saturating_add(patience);
-        self.settle = Some(Settle { probe, began, deadline, stage, end: None });
+        let first_session = self.settle.map_or(probe.client(), |settle| settle.first_session);
+        let kept_down = match stage {
+            Stage::Recovered | Stage::LeaderCrashed => self.settle.map_or(0, |settle| settle.kept_down),
+            Stage::Complete => !self.able(),
+        };
+        let first_leader = self.leader_and_term();
+        self.settle =
+            Some(Settle { probe, first_session, kept_down, first_leader, began, deadline, stage, end: None });
         self.environment.news = Aspects::ALL;
     }
 
@@ -231,78 +251,56 @@ impl<S: System> World<S> {
     /// Crashes the leader, if the other nodes contain a quorum whose nodes hear each other. Returns true if it did.
     fn crash_leader(&mut self) -> bool {
         let Some(leader) = self.leader() else { return false };
-        if self.hearing_among(self.live() & !leader.bit()) == 0 {
+        if self.quorum_among(self.live() & self.healthy() & !leader.bit()) == 0 {
             return false;
         }
         self.tell(Act::Crash(Target::node(leader)), None);
-        self.crash(leader);
+        self.keep_down(leader.bit());
         self.watch();
         self.ask_anew(Stage::LeaderCrashed);
         true
     }
 
-    /// Live nodes that are a quorum and hear each other; the empty set if there are none.
-    fn hearing(&self) -> u64 {
-        self.hearing_among(self.live())
+    pub(crate) fn leader_and_term(&self) -> Option<(NodeId, Term)> {
+        self.leader().map(|leader| (leader, self.environment.looks[leader.slot()].term))
     }
 
-    /// The nodes that can work.
-    fn working(&self) -> u64 {
-        self.node_set(|node| self.works(node))
+    pub(crate) fn is_probe_answered(&self) -> bool {
+        self.settle.is_some_and(|settle| self.environment.clients.is_answered(settle.probe))
     }
 
-    /// Returns true if no fault keeps a node from working: its process is not paused, and its disk accepts writes and
-    /// syncs.
-    fn works(&self, node: NodeId) -> bool {
-        let process = &self.environment.processes[node.slot()];
-        let disk = &process.disk;
-        !process.paused && !disk.stalled && disk.condition == Condition::Works
+    /// How many applied entries hold requests of the settle phase rather than of the scenario's clients.
+    pub(crate) fn committed_probes(&self) -> u64 {
+        let Some(settle) = self.settle else { return 0 };
+        let checks = &self.environment.checks;
+        let commands = (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)?.command);
+        commands.filter(|command| command.client() >= settle.first_session).count() as u64
     }
 
-    fn hearing_among(&self, nodes: u64) -> u64 {
-        let nodes = nodes & self.working();
-        let quorums = self
-            .electorates(nodes)
-            .into_iter()
-            .map(|(members, nodes)| hearing_quorum(members, nodes, |a, b| self.hear_each_other(a, b)));
-        quorums.max_by_key(|quorum| quorum.count_ones()).unwrap_or(0)
-    }
-
-    fn hear_each_other(&self, a: NodeId, b: NodeId) -> bool {
-        let interceptor = &self.environment.interceptor;
-        self.environment.network.hear_each_other(a, b)
-            && !interceptor.severs(a, b)
-            && !interceptor.severs(b, a)
-    }
-
-    /// Returns true if there is a leader with a quorum, and all live nodes that hear it are idle and have applied the
-    /// same commands up to the ends of their logs.
+    /// Returns true if there is a leader with a quorum, and the nodes that must follow it are idle and have
+    /// applied the same commands up to the ends of their logs.
     fn agree(&self) -> bool {
         let Some(leader) = self.leader() else { return false };
-        let members = self.membership_at(leader);
-        let belongs = |node: &NodeId| members.everybody() & node.bit() != 0;
-        let behind = |node| !self.agrees(node, leader) && self.is_led(node, leader);
-        !self.nodes().filter(belongs).any(behind) && members.has_quorum(self.led_by(leader))
+        let followers = self.must_follow(leader);
+        let is_idle = |node: NodeId| !self.environment.processes[node.slot()].blocked;
+        let agrees =
+            |node: NodeId| followers & node.bit() == 0 || is_idle(node) && self.has_caught_up(node, leader);
+        self.nodes().all(agrees) && self.roster.committed.members().has_quorum(followers)
     }
 
-    /// The leader, and the live nodes that can exchange messages with it.
-    fn led_by(&self, leader: NodeId) -> u64 {
-        self.node_set(|node| self.is_led(node, leader))
+    /// The healthy members that are linked to the leader, including itself. The leader's own configuration
+    /// can add to the committed members, but cannot exempt one.
+    fn must_follow(&self, leader: NodeId) -> u64 {
+        let members = self.roster.committed.members().everybody() | self.membership_at(leader).everybody();
+        // A node that halts is restarted for the last stage, and must stay up then.
+        let is_last = self.settle.is_some_and(|settle| settle.stage == Stage::Complete);
+        let present = if is_last { members } else { members & self.live() };
+        present & self.healthy() & self.linked_to(leader)
     }
 
-    /// Returns true if a node is up, can work, and is the leader or can exchange messages with it.
-    fn is_led(&self, node: NodeId, leader: NodeId) -> bool {
-        let severed = |a, b| self.environment.interceptor.severs_replication(a, b);
-        let heard = || {
-            let hear_each_other = self.environment.network.hear_each_other(leader, node);
-            node == leader || hear_each_other && !severed(leader, node) && !severed(node, leader)
-        };
-        self.environment.processes[node.slot()].up && self.works(node) && heard()
-    }
-
-    /// Returns true if a node is idle and has caught up with another node.
-    fn agrees(&self, node: NodeId, other: NodeId) -> bool {
-        !self.environment.processes[node.slot()].blocked && self.has_caught_up(node, other)
+    /// The nodes that must follow the leader and have not caught up with it.
+    pub(crate) fn lagging(&self, leader: NodeId) -> u64 {
+        self.must_follow(leader) & self.node_set(|node| !self.has_caught_up(node, leader))
     }
 
     /// Returns true if a node has applied its whole log, and the same commands as another node.
@@ -327,21 +325,32 @@ impl<S: System> World<S> {
     pub(crate) fn stalled(&self) -> Option<Finding> {
         let settle = self.settle.filter(|settle| settle.end == Some(End::Stalled))?;
         let at = settle.began;
-        let (waited, quorum) = (span(self.environment.now - at.time), self.hearing());
-        let obstacle = self.obstacle();
-        let work = if quorum.count_ones() == 1 { "is up" } else { "are up and hear each other" };
-        let text = format!("not within {waited}: {obstacle}, although {} {work}", names(quorum));
+        let waited = span(self.environment.now - at.time);
+        let text = format!("not within {waited}: {}, {}", self.obstacle(), self.why_not_excused());
         Some(Finding { property: Property::Progress, at, facts: vec![Fact::new(at, text)] })
     }
 
-    fn obstacle(&self) -> String {
-        let probed = self.settle.is_some_and(|settle| self.environment.clients.is_answered(settle.probe));
+    fn why_not_excused(&self) -> String {
+        let healthy = self.healthy();
+        let halted = healthy & !self.live();
+        if halted != 0 {
+            return format!("and {} halted without an injected fault", names(halted));
+        }
+        let quorum = if self.remaining_faults().is_empty() { healthy } else { self.quorum_among(healthy) };
+        match (quorum.count_ones(), self.unchallenged_leader()) {
+            (0, Some(leader)) => format!("although {leader} is connected to a healthy quorum"),
+            (1, _) => format!("although {} is up", names(quorum)),
+            _ => format!("although {} are up and hear each other", names(quorum)),
+        }
+    }
+
+    /// What the cluster has failed to do.
+    pub(crate) fn obstacle(&self) -> String {
         match self.leader() {
             None => "there is no leader".to_owned(),
-            Some(leader) if !probed => format!("{leader} leads and answers no new request"),
+            Some(leader) if !self.is_probe_answered() => format!("{leader} leads and answers no new request"),
             Some(leader) => {
-                let led = self.led_by(leader) & self.membership_at(leader).everybody();
-                let behind = self.node_set(|node| led & node.bit() != 0 && !self.has_caught_up(node, leader));
+                let behind = self.lagging(leader);
                 let why = match behind {
                     0 => "the nodes never rest all at once".to_owned(),
                     _ => format!("these nodes do not catch up: {}", names(behind)),
@@ -354,44 +363,6 @@ impl<S: System> World<S> {
     /// Why Raft does not promise that this cluster settles, if it did not settle for that reason.
     pub(crate) fn excuse(&self) -> Option<String> {
         self.settle.filter(|settle| settle.end == Some(End::Impossible))?;
-        self.obstruction()
+        self.find_excuse()
     }
-
-    /// Why Raft does not promise that this cluster settles now, if it does not.
-    fn obstruction(&self) -> Option<String> {
-        if self.hearing() == 0 {
-            return Some("no quorum of live nodes can hear each other".to_owned());
-        }
-        // A leader never sends entries again that a node has once acknowledged.
-        if self.nemesis.wiped {
-            return Some(format!("a disk was emptied; {}", self.obstacle()));
-        }
-        self.leader().filter(|leader| self.keeps_others_from_leading(*leader)).map(|leader| {
-            format!(
-                "{leader} leads, but does not hear a majority, and its heartbeats keep the others from electing a \
-                 leader that does; only a leader with CheckQuorum steps down then (thesis §6.2)"
-            )
-        })
-    }
-
-    /// Returns true if this leader cannot commit anything, never steps down by itself, and all nodes that could lead
-    /// instead of it hear and must heed it.
-    fn keeps_others_from_leading(&self, leader: NodeId) -> bool {
-        let steps_down = self.replicas[leader.slot()].as_ref().and_then(Observe::leads_unheard).is_some();
-        let could_lead = |node: NodeId| {
-            let followers = self.led_by(node);
-            followers & node.bit() != 0 && self.membership_at(node).has_quorum(followers)
-        };
-        let Environment { network, interceptor, looks, .. } = &self.environment;
-        let heeds_it = |node: NodeId| {
-            let hears_it = !network.is_cut(leader, node) && !interceptor.severs_replication(leader, node);
-            hears_it && looks[node.slot()].term <= looks[leader.slot()].term
-        };
-        !steps_down && !could_lead(leader) && self.nodes().all(|node| !could_lead(node) || heeds_it(node))
-    }
-}
-
-fn names(nodes: u64) -> String {
-    let members = (0..NodeId::MAX as u8).map(NodeId).filter(|node| nodes & node.bit() != 0);
-    members.map(|node| node.to_string()).collect::<Vec<_>>().join(" ")
 }

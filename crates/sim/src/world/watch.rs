@@ -89,7 +89,11 @@ impl<S: System> World<S> {
 
     /// The cluster as predicates see it.
     pub(crate) fn view(&self) -> View<'_, S::Replica> {
-        View { environment: &self.environment, replicas: &self.replicas }
+        View {
+            environment: &self.environment,
+            replicas: &self.replicas,
+            committed: self.roster.committed.members(),
+        }
     }
 }
 
@@ -97,6 +101,8 @@ impl<S: System> World<S> {
 pub(crate) struct View<'a, R: Replica> {
     pub environment: &'a Environment,
     pub replicas: &'a [Option<R>],
+    /// The last committed configuration.
+    pub committed: Membership,
 }
 
 impl<R: Replica> ClusterView for View<'_, R> {
@@ -117,12 +123,14 @@ impl<R: Replica> ClusterView for View<'_, R> {
     }
 
     /// Returns true if at least one node is up, no live node is in the middle of a step, and all live nodes hold the
-    /// same entries. If the members of the cluster can change, this is about those that the leader uses.
+    /// same entries. Nodes that are neither in the leader's configuration nor in the committed one are
+    /// ignored.
     fn logs_equal(&self) -> bool {
         let Environment { looks, processes, .. } = self.environment;
         let leaders = looks.iter().zip(self.replicas).filter(|(look, _)| look.role == Role::Leader);
         let leader = leaders.max_by_key(|(look, _)| look.term).and_then(|(_, replica)| replica.as_ref());
         let members = leader.and_then(Observe::membership).map_or(u64::MAX, Membership::everybody);
+        let members = members | self.committed.everybody();
         let belong = (0..).zip(processes.iter().zip(self.replicas));
         let belong = belong.filter(|(node, _)| members & NodeId(*node).bit() != 0).map(|(_, both)| both);
         if belong.clone().any(|(process, _)| process.up && process.blocked) {

@@ -7,6 +7,7 @@ mod administered;
 mod applies;
 mod connections;
 mod contact;
+mod excuses;
 mod explored;
 mod kept;
 mod mishaps;

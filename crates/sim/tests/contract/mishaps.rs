@@ -137,10 +137,9 @@ fn progress_is_impossible_without_a_majority_that_can_start() {
     let verdict = run_for(&mut Simulation::new(), syncs_and_sends, &acts);
     assert_eq!(verdict.settling, Settling::Impossible);
     let [expected] = &verdict.expected[..] else { panic!("{:?}", verdict.expected) };
-    assert!(
-        expected.held && expected.measured == "no quorum of live nodes can hear each other",
-        "{expected:?}"
-    );
+    let reason = "no quorum of voters {n1 n2 n3} is healthy and fully connected: \
+                  n1 has a damaged disk, n2 has a damaged disk";
+    assert!(expected.held && expected.measured == reason, "{expected:?}");
     let verdict = run(syncs_and_sends, &[]);
     assert_eq!(verdict.settling, Settling::Stalled, "nobody leads although everybody could");
 }

@@ -1,0 +1,232 @@
+//! Only injected faults excuse a stall, whatever the system reports about itself.
+//!
+//! The system is a primary with backups: n1 always leads, and no other node ever takes over. Safety checks
+//! are off, because it is no Raft.
+
+use whitewater_check::membership::Membership;
+use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
+use whitewater_check::types::{Entry, Index, NodeId};
+use whitewater_sim::effects::Effects;
+use whitewater_sim::plan::SystemConfig;
+use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
+use whitewater_sim::run::{Runner, Settings, Simulation};
+use whitewater_sim::scenario::Scenario;
+use whitewater_sim::verdict::{Outcome, Settling, Verdict};
+use whitewater_sim::words::HardState;
+
+/// The options that switch on bugs.
+#[derive(Clone, Copy)]
+struct Bugs {
+    never_leads: bool,
+    never_answers: bool,
+    /// The nodes that halt at their first event, as bits.
+    halts: u64,
+    /// The nodes to which n1 sends nothing.
+    skips: u64,
+    /// The voters that every node claims to use.
+    claims: Option<u64>,
+}
+
+struct Node {
+    bugs: Bugs,
+    id: NodeId,
+    log: Vec<Entry>,
+}
+
+impl System for Bugs {
+    type Replica = Node;
+
+    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
+        let option = |name: &str| choice.options.get(name).copied();
+        Ok(Self {
+            never_leads: option("never_leads").is_some(),
+            never_answers: option("never_answers").is_some(),
+            halts: option("halts").unwrap_or(0),
+            skips: option("skips").unwrap_or(0),
+            claims: option("claims"),
+        })
+    }
+
+    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Node>) -> Node {
+        effects.set_interval_timer(crate::MS);
+        Node { bugs: *self, id: boot.node, log: Vec::new() }
+    }
+
+    fn abilities(&self) -> &[Ability] {
+        &[Ability::Members]
+    }
+}
+
+impl Node {
+    fn leads(&self) -> bool {
+        self.id == NodeId(0) && !self.bugs.never_leads
+    }
+
+    fn append(&mut self, entry: Entry, effects: &mut Effects<'_, Self>) {
+        self.log.push(entry);
+        let index = self.log.len() as Index;
+        effects.write(Some(HardState { term: 1, vote: None }), Some((index, &[entry])));
+        effects.sync_async(index);
+        effects.apply(index, entry.command);
+    }
+}
+
+impl Replica for Node {
+    type Message = Vec<Entry>;
+
+    fn handle(&mut self, event: Event<'_, Vec<Entry>>, effects: &mut Effects<'_, Self>) {
+        match event {
+            _ if self.bugs.halts & self.id.bit() != 0 => effects.halt(),
+            Event::Timer(_) if self.leads() => {
+                let peers = (1..3).map(NodeId).filter(|peer| self.bugs.skips & peer.bit() == 0);
+                peers.for_each(|peer| effects.send(peer, &self.log));
+                effects.set_interval_timer(50 * crate::MS);
+            }
+            Event::Message { message, .. } => {
+                message.iter().skip(self.log.len()).for_each(|entry| self.append(*entry, effects));
+            }
+            Event::Request { command, .. } if self.leads() && !self.bugs.never_answers => {
+                self.append(Entry { term: 1, command: Some(command) }, effects);
+                effects.reply(command, self.log.len() as Index);
+            }
+            Event::Timer(_) | Event::Request { .. } | Event::Durable(_) | Event::DiskFailed => {}
+        }
+    }
+
+    fn describe(_: &Vec<Entry>) -> MessageInfo {
+        MessageInfo::default()
+    }
+}
+
+impl Observe for Node {
+    fn look(&self) -> Observation {
+        let role = if self.leads() { Role::Leader } else { Role::Follower };
+        let last = self.log.len() as Index;
+        Observation {
+            role,
+            term: 1,
+            commit_index: last,
+            last_applied: last,
+            last_index: last,
+            changed_from: None,
+        }
+    }
+
+    fn entry(&self, index: Index) -> Entry {
+        self.log[index as usize - 1]
+    }
+
+    fn seen(&mut self) {}
+
+    fn membership(&self) -> Option<Membership> {
+        self.bugs.claims.map(|voters| Membership { voters, ..Membership::default() })
+    }
+}
+
+/// Runs three nodes, all of which come back to settle. Every fault except a wipe is standing.
+fn run(options: &[(&str, u64)], faults: &[&str]) -> Verdict {
+    let action = |fault: &&str| {
+        format!(r#"{{ "at": "300ms", "do": {{ {fault} }}, "standing": {} }},"#, !fault.contains("wipe"))
+    };
+    let text = format!(
+        r#"{{ "version": 1, "name": "excuses", "about": "A stall.", "nodes": 3, "run_for": "1s",
+            "beyond_raft": true, "settle_within": "2s",
+            "timeline": [{{ "at": "10ms", "do": {{ "request": {{ "node": "n1" }} }} }}, {}] }}"#,
+        faults.iter().map(action).collect::<String>()
+    );
+    let mut plan =
+        Scenario::parse("excuses.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1);
+    plan.system
+        .options
+        .extend([("members", 3)].iter().chain(options).map(|(name, n)| ((*name).to_owned(), *n)));
+    Simulation::<Bugs>::new()
+        .run(plan, &Settings { checks: false, ..Settings::default() })
+        .expect("the plan is supported")
+}
+
+#[track_caller]
+fn stalls(options: &[(&str, u64)], faults: &[&str], reason: &str) {
+    let verdict = run(options, faults);
+    assert_eq!(
+        (verdict.settling, verdict.outcome(), verdict.excuse()),
+        (Settling::Stalled, Outcome::Unmet, None)
+    );
+    let text = &verdict.stalled.expect("a stall has a finding").facts[0].text;
+    assert!(text.contains(reason), "{text}");
+}
+
+#[track_caller]
+fn is_excused(options: &[(&str, u64)], faults: &[&str], reason: &str) {
+    let verdict = run(options, faults);
+    assert_eq!(verdict.settling, Settling::Impossible, "{:?}", verdict.expected);
+    assert!(verdict.excuse().unwrap_or_default().contains(reason), "{:?}", verdict.excuse());
+}
+
+const NEVER_LEADS: (&str, u64) = ("never_leads", 1);
+const NEVER_ANSWERS: (&str, u64) = ("never_answers", 1);
+const N3_DOWN: &str = r#""crash": { "node": "n3" }"#;
+
+#[test]
+fn a_claimed_configuration_is_no_excuse() {
+    for claims in [0, 0b100, 0b101] {
+        stalls(&[NEVER_LEADS, ("claims", claims)], &[], "no leader, although n1 n2 n3 are up");
+        stalls(&[NEVER_LEADS, ("claims", claims)], &[N3_DOWN], "no leader, although n1 n2 are up");
+    }
+}
+
+#[test]
+fn a_claimed_configuration_exempts_no_member_and_skips_no_stage() {
+    stalls(&[("claims", 0b011), ("skips", 0b100)], &[], "do not catch up: n3,");
+    stalls(&[("claims", 0b001)], &[], "no leader, although n2 n3 are up");
+}
+
+#[test]
+fn a_node_that_halts_by_itself_is_no_excuse() {
+    stalls(&[("halts", 0b011), ("members", 0)], &[N3_DOWN], "n1 n2 halted without an injected fault");
+    stalls(&[("halts", 0b100)], &[], "do not catch up: n3, and n3 halted");
+    assert_eq!(run(&[], &[N3_DOWN]).settling, Settling::Settled);
+}
+
+#[test]
+fn a_lost_quorum_is_excused_with_the_faults_that_cause_it() {
+    for (fault, reason) in [
+        (r#""pause": { "node": "n2" }"#, ": n2 is paused, n3 is down"),
+        (r#""fill_disk": { "node": "n2" }"#, ": n2 has a full disk, n3 is down"),
+        (r#""drop": { "from": "n2" }"#, ": n3 is down, messages from n2 to n1 are blocked"),
+    ] {
+        is_excused(&[NEVER_LEADS], &[N3_DOWN, fault], reason);
+    }
+}
+
+#[test]
+fn blocked_elections_do_not_excuse_a_leader_that_needs_none() {
+    let no_votes = [r#""drop": { "kind": "request_vote" }"#];
+    stalls(&[NEVER_ANSWERS], &no_votes, "although n1 is connected to a healthy quorum");
+    is_excused(&[NEVER_LEADS], &no_votes, "no quorum of voters {n1 n2 n3}");
+}
+
+#[test]
+fn a_faulty_leader_is_an_excuse_only_while_its_heartbeats_arrive() {
+    let stalled = [r#""stall_disk": { "node": "n1" }"#];
+    is_excused(&[NEVER_ANSWERS], &stalled, "leader n1 has a stalled disk");
+    is_excused(&[NEVER_ANSWERS, ("skips", 0b100)], &stalled, "leader n1 has a stalled disk");
+    stalls(&[NEVER_ANSWERS, ("skips", 0b110)], &stalled, "although n2 n3 are up");
+    stalls(&[], &[r#""pause": { "node": "n1" }"#], "although n2 n3 are up");
+}
+
+#[test]
+fn a_deaf_leader_is_no_excuse_if_the_scenario_enables_check_quorum() {
+    let deaf = [r#""isolate": { "node": "n1", "one_way": "in" }"#];
+    is_excused(&[NEVER_ANSWERS], &deaf, "messages from n2 to n1 are blocked");
+    stalls(&[NEVER_ANSWERS, ("check_quorum", 1)], &deaf, "although n2 n3 are up");
+}
+
+#[test]
+fn a_wipe_does_not_excuse_an_unrelated_stall() {
+    let wipe = [r#""wipe": { "node": "n3" }"#];
+    stalls(&[], &wipe, "no leader");
+    stalls(&[NEVER_ANSWERS], &wipe, "answers no new request");
+    stalls(&[("skips", 0b010)], &wipe, "do not catch up: n2,");
+    // n3 had received nothing, so the wipe destroyed nothing.
+    stalls(&[("skips", 0b100)], &wipe, "do not catch up: n3,");
+}
