@@ -55,7 +55,8 @@ macro_rules! runner {
     }};
 }
 
-/// The systems that come with Whitewater. They are expected to pass every scenario.
+/// The systems that come with Whitewater. They pass every scenario, except for the failures listed in
+/// `reports/found.md`.
 pub const SYSTEMS: &[Listed] = &[
     Listed {
         name: "whitewater",

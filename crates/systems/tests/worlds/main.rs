@@ -6,6 +6,8 @@ mod chaos;
 mod figure_16;
 mod finds;
 mod leadership;
+mod liveness;
+mod noraft_alone;
 mod runs;
 mod scene;
 mod stories;

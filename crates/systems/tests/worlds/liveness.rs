@@ -1,0 +1,73 @@
+//! Liveness during membership changes, and expectations at the end of a run.
+
+use crate::runs::{load, run};
+use whitewater_sim::plan::Plan;
+use whitewater_sim::run::Settings;
+use whitewater_sim::scenario::Scenario;
+use whitewater_sim::verdict::{Outcome, Settling, Verdict};
+
+fn parse(text: &str) -> Plan {
+    Scenario::parse("liveness.json", text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1)
+}
+
+fn run_with(fields: &str) -> Verdict {
+    let text = format!(
+        r#"{{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "5s", {fields} }}"#
+    );
+    run(parse(&text), &Settings::default())
+}
+
+fn settling(system: &str, plan: &Plan) -> Settling {
+    run(Plan { system: plan.system.moved_to(system), ..plan.clone() }, &Settings::default()).settling
+}
+
+#[test]
+fn noraft_deadlocks_where_the_built_in_node_recovers() {
+    let scenario = include_str!("../found/noraft-removed-leader.json");
+    let unrelated = r#""timeline": [{ "at": "0s", "do": { "crash": { "node": "n3" } }, "standing": true },"#;
+    let with_fault =
+        scenario.replace(r#""nodes": 2"#, r#""nodes": 3"#).replace(r#""timeline": ["#, unrelated);
+    for plan in [parse(scenario), parse(&with_fault), load("campaign/membership.json").plan(295)] {
+        assert_eq!(settling("noraft", &plan), Settling::Stalled);
+        assert_eq!(settling("whitewater", &plan), Settling::Settled);
+    }
+}
+
+#[test]
+fn an_excuse_names_the_configurations_in_the_logs() {
+    for (system, snapshots) in [("whitewater", 0), ("whitewater", 1), ("noraft", 0), ("noraft", 1)] {
+        for (crash, needed) in
+            [("0s", "joint voters {n1} and {n1 n2}"), ("2s", "no quorum of voters {n1 n2} is")]
+        {
+            let verdict = run_with(&format!(
+                r#""system": {{ "{system}": {{ "members": 1, "snapshot_every": {snapshots} }} }},
+                "timeline": [
+                    {{ "at": "1s", "do": {{ "add": {{ "node": "n2" }} }} }},
+                    {{ "at": "{crash}", "do": {{ "crash": {{ "node": "n2" }} }}, "standing": true }}]"#
+            ));
+            let excuse = verdict.excuse().unwrap_or_default();
+            assert!(excuse.contains(needed) && excuse.ends_with(": n2 is down"), "{system}: {excuse}");
+        }
+    }
+}
+
+#[test]
+fn requests_of_the_settle_phase_are_not_client_commits() {
+    for (least, outcome) in [(1, Outcome::Held), (2, Outcome::Unmet)] {
+        let verdict = run_with(&format!(
+            r#""timeline": [{{ "at": "1s", "do": {{ "request": {{ "node": "leader" }} }} }}],
+            "expect": [{{ "committed_at_least": {least} }}]"#
+        ));
+        assert!(verdict.commits > 1);
+        assert_eq!(verdict.outcome(), outcome);
+    }
+}
+
+#[test]
+fn an_outage_that_lasts_to_the_end_is_measured_without_a_settle_phase() {
+    let verdict = run_with(
+        r#""settle": false, "clients": [{ "count": 1, "every": "20ms" }], "measure": ["unavailability"],
+        "timeline": [{ "at": "2s", "do": { "crash": { "node": "all" } } }]"#,
+    );
+    assert!(verdict.measures[0].1.quantile(100) > Some(2_500_000_000));
+}
