@@ -1,36 +1,63 @@
-//! The hash of a node. It covers everything on which the later steps of the node depend, and nothing else: nodes of one
-//! configuration that have equal states behave alike from then on.
+//! The hash of a node. Two nodes with the same configuration and equal hashes respond alike to all later
+//! events. The structs are destructured in full, so that a new field cannot be left out by accident.
 
 use core::hash::{Hash, Hasher};
 
-use crate::members::NodeSet;
 use crate::node::Node;
 use crate::state::State;
 use crate::types::Role;
 
 impl<C: Hash> Hash for Node<C> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let Self { state, disk, contact, pre_votes, transfer, reads, pieces, history, now, .. } = self;
-        state.hash(hasher);
-        disk.hash(hasher);
-        // Without features, all of this stays as it was at the start.
-        (contact, set_of(pre_votes), transfer, reads, pieces, history, now).hash(hasher);
+        let Self {
+            state,
+            disk,
+            contact,
+            pre_votes,
+            transfer,
+            reads,
+            pieces,
+            history,
+            all_vote,
+            own_slot,
+            // Part of the event: a driver sets the clock before every event that depends on it.
+            now: _,
+            // Configuration.
+            rules: _,
+            window: _,
+            snapshot_every: _,
+            features: _,
+        } = self;
+        (state, disk, contact, pre_votes, transfer, reads, pieces, history, all_vote, own_slot).hash(hasher);
     }
 }
 
 impl<C: Hash> Hash for State<C> {
-    /// What a node was told as candidate or leader does not count once it is neither.
+    /// `votes` counts only for a candidate and `progress` only for a leader: each is reset on entering that
+    /// role. If your rules read them in another role, hash them as well.
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.id, &self.members, self.members_since, self.hard_state(), self.role).hash(hasher);
-        (self.leader, &self.log, self.commit_index, self.last_applied).hash(hasher);
-        match self.role {
+        let Self {
+            id,
+            voters,
+            members,
+            members_since,
+            current_term,
+            voted_for,
+            role,
+            leader,
+            log,
+            commit_index,
+            last_applied,
+            votes,
+            progress,
+        } = self;
+        (id, voters, members, members_since, current_term, voted_for, role).hash(hasher);
+        (leader, log, commit_index, last_applied).hash(hasher);
+        match role {
             Role::Follower => {}
-            Role::Candidate => set_of(&self.votes).hash(hasher),
-            Role::Leader => self.progress.hash(hasher),
+            // A list and not a set, because a rule may count a vote twice.
+            Role::Candidate => votes.hash(hasher),
+            Role::Leader => progress.hash(hasher),
         }
     }
-}
-
-fn set_of(nodes: &[crate::types::NodeId]) -> NodeSet {
-    nodes.iter().copied().collect()
 }

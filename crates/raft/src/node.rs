@@ -29,7 +29,7 @@ pub struct Node<C> {
     pub(crate) disk: Disk,
     pub(crate) own_slot: usize,
     pub(crate) window: Window,
-    snapshot_every: u64,
+    pub(crate) snapshot_every: u64,
     pub(crate) features: Features,
     /// What the driver has last said of the time.
     pub(crate) now: Time,
