@@ -1,33 +1,30 @@
 //! `explore`: tries every schedule of a small cluster up to a bound.
 //!
-//! The first search counts only events that change a server, because that has the fewest states. If it finds a violation, a
-//! second one counts every event, and so finds the shortest schedule.
+//! The first search counts only events that change a node, because that has the fewest states. If it finds a
+//! violation, a second one counts every event, and so finds the shortest schedule.
+
+mod checkpoint;
+mod counterexample;
 
 use crate::args::{Common, Explore};
 use crate::choices::Format;
 use crate::display::{Display, Form};
 use crate::exit::Exit;
+use crate::explore::checkpoint::Checkpoint;
+use crate::explore::counterexample::{explained, keep};
 use crate::folder::Folder;
 use crate::load::{Loaded, load_file, parse};
 use crate::one;
 use crate::output::{Output, verdict_on};
-use crate::replay::story_of;
 use crate::say;
 use crate::systems::told;
 use crate::told::env;
 use crate::values::Values;
-use crate::whole::write_with;
-use std::fs::{File, remove_file};
-use std::io::BufReader;
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use whitewater_campaign::batch::Batch;
-use whitewater_campaign::capsule::explored_capsule;
-use whitewater_campaign::explore::{End, Explored, Limits, Saved, Search, Violation, explore as visit, left};
+use whitewater_campaign::explore::{End, Explored, Limits, Outcome, Saved, Search, explore_with, left};
 use whitewater_report::explored::{Report, Shown};
-use whitewater_report::page::Page;
-use whitewater_report::why::Why;
 use whitewater_report::words::grouped;
 use whitewater_sim::explore::{Bounds, Grain};
 use whitewater_sim::replica::Unsupported;
@@ -67,28 +64,35 @@ fn try_explore(
     let place = explore.folder.report_dir.display().to_string();
     let folder = Folder::open(&explore.folder.report_dir).map_err(|error| verdict_on(&place, &error))?;
     let search = search(explore, &batch);
-    let is_over = || {
-        let late = explore.limit.is_some_and(|limit| began.elapsed() >= limit);
-        late || stop.load(Ordering::Relaxed)
-    };
-    let (grain, explored) = visit_all(&search, explore, common, &is_over, |refusal| {
-        one::refuse(&loaded, &told(refusal, &batch, program))
-    })?;
-    let shown = explored.violations.iter().map(|violation| keep(violation, &batch, &folder, &place));
+    let command = common.program.as_deref();
+    let opened = explore.save.as_deref().map(|file| Checkpoint::open(file, &search, command)).transpose()?;
+    let (checkpoint, from) = opened.unzip();
+    let refuse = |refusal| one::refuse(&loaded, &told(refusal, &batch, program));
+    // Verifying a checkpoint does not count towards `--for`, or a short limit would allow no progress.
+    let session = Session { explore, common, stop, began: Instant::now() };
+    let (outcome, resumed) = session.resume(&search, from.flatten(), checkpoint.as_ref()).map_err(refuse)?;
+    let saved = checkpoint.map_or(Ok(()), |checkpoint| checkpoint.finish(outcome.rest.as_ref()));
+    let (grain, outcome) = session.shorten(&search, outcome);
+    let explored = &outcome.explored;
+    let shown = explored.violations.iter().map(|violation| keep(violation, batch.runner, &folder));
     let shown = shown.collect::<Result<Vec<Shown>, Exit>>()?;
-    let exit = match explored.end {
-        _ if stop.load(Ordering::Relaxed) => Exit::Interrupted,
-        End::Violated => Exit::Violated,
-        End::Complete | End::Longest => Exit::Held,
-        End::Memory | End::Stopped => Exit::Unmet,
+    let exit = match saved {
+        Err(exit) => exit,
+        Ok(()) if stop.load(Ordering::Relaxed) => Exit::Interrupted,
+        Ok(()) if explored.end == End::Violated => Exit::Violated,
+        Ok(()) if outcome.passed() => Exit::Held,
+        Ok(()) => Exit::Unmet,
     };
     let env = env(explore.threads.count(), began);
     let (plan, bounds) = (&search.plan, search.bounds);
-    let report = Report { plan, bounds, grain, explored: &explored, shown: &shown, env: &env };
+    let report = Report { plan, bounds, grain, explored, shown: &shown, env: &env };
+    let report = report.full(&outcome, command, resumed);
     match explore.results.format {
         Format::Human => {
             output.page(&report.page());
-            shown.iter().for_each(|shown| output.page(&explained(shown, program, systems)));
+            for (violation, shown) in explored.violations.iter().zip(&shown) {
+                output.page(&explained(violation, shown, program, systems));
+            }
         }
         Format::Json => output.text(&report.document(exit.code())),
         Format::Ndjson => output.text(&report.line(exit.code())),
@@ -97,43 +101,73 @@ fn try_explore(
     Ok(exit)
 }
 
-/// Explores the cluster, and looks for a shorter schedule if something is violated. Returns what counted as a choice in the
-/// result.
-fn visit_all(
-    search: &Search,
-    explore: &Explore,
-    common: &Common,
-    is_over: &dyn Fn() -> bool,
-    refuse: impl Fn(Unsupported) -> Exit,
-) -> Result<(Grain, Explored), Exit> {
-    let limits = Limits { threads: explore.threads.count(), memory: explore.memory };
-    let (mut display, began) = (Display::new(Form::of(common)), Instant::now());
-    let mut go = |search: &Search, from: Option<Saved>, most: u64| {
-        let goes_on = &mut |explored: &Explored| {
+/// What the searches of one command share.
+struct Session<'a> {
+    explore: &'a Explore,
+    common: &'a Common,
+    stop: &'a AtomicBool,
+    began: Instant,
+}
+
+impl Session<'_> {
+    /// Runs a search until it ends, is stopped, or has `max_states` states.
+    fn run(
+        &self,
+        search: &Search,
+        from: Option<Saved>,
+        checkpoint: Option<&Checkpoint<'_>>,
+        max_states: u64,
+    ) -> Result<Outcome, Unsupported> {
+        let Self { explore, common, stop, began } = *self;
+        let limits = Limits { threads: explore.threads.count(), memory: explore.memory };
+        let is_over =
+            || stop.load(Ordering::Relaxed) || explore.limit.is_some_and(|limit| began.elapsed() >= limit);
+        let pause = || is_over() || checkpoint.is_some_and(Checkpoint::is_due);
+        let mut display = Display::new(Form::of(common));
+        explore_with(search, limits, from, &pause, &mut |explored, position| {
             let elapsed = began.elapsed();
             display.tell(elapsed, permille(explored), || words(explored, elapsed));
-            explored.states < most && !is_over()
-        };
-        visit(search, limits, from, goes_on).map_err(&refuse)
-    };
-    let saved = explore.save.as_deref();
-    let from = saved.filter(|file| file.exists()).map(|file| go_on_from(search, file)).transpose()?;
-    let (explored, rest) = go(search, from, u64::MAX)?;
-    if let Some(file) = saved {
-        save(rest.as_ref(), search, file).map_err(|error| verdict_on(&file.display().to_string(), &error))?;
+            checkpoint.inspect(|checkpoint| checkpoint.write_if_due(position));
+            explored.states < max_states && !is_over()
+        })
     }
-    if explored.end == End::Violated && search.grain == Grain::Changes {
-        let (shortest, _) = go(&Search { grain: Grain::Events, ..search.clone() }, None, MOST)?;
-        if shortest.end == End::Violated {
-            return Ok((Grain::Events, shortest));
+
+    /// Runs the first search. Also returns whether its result rests on a checkpoint.
+    fn resume(
+        &self,
+        search: &Search,
+        from: Option<Saved>,
+        checkpoint: Option<&Checkpoint<'_>>,
+    ) -> Result<(Outcome, bool), Unsupported> {
+        if let (Some(_), Some(file)) = (&from, checkpoint) {
+            // The search replays each stored schedule that it extends, and fails if one ends elsewhere.
+            match self.run(search, from, checkpoint, u64::MAX) {
+                Ok(outcome) => return Ok((outcome, true)),
+                Err(refusal) => file.warn_of_restart(refusal),
+            }
         }
+        Ok((self.run(search, None, checkpoint, u64::MAX)?, false))
     }
-    Ok((search.grain, explored))
+
+    /// Looks for a shorter counterexample. Also returns what counts as a choice in the result.
+    fn shorten(&self, search: &Search, first: Outcome) -> (Grain, Outcome) {
+        if first.explored.end == End::Violated
+            && first.explored.repeats
+            && search.grain == Grain::Changes
+            && let Ok(shortest) =
+                self.run(&Search { grain: Grain::Events, ..search.clone() }, None, None, MOST)
+            && shortest.explored.end == End::Violated
+        {
+            return (Grain::Events, shortest);
+        }
+        (search.grain, first)
+    }
 }
 
 /// How much is probably done, in thousandths. 0 as long as the end is not in sight.
 fn permille(explored: &Explored) -> u64 {
-    left(&explored.levels).map_or(0, |more| explored.states * 1_000 / (explored.states + more).max(1))
+    left(&explored.levels)
+        .map_or(0, |more| explored.states * 1_000 / explored.states.saturating_add(more).max(1))
 }
 
 /// How many states there are, how many are probably left, and how fast they come.
@@ -145,24 +179,6 @@ fn words(explored: &Explored, elapsed: Duration) -> String {
     };
     let (states, length) = (grouped(explored.states), explored.length());
     format!("{states} states, {outlook}, {length} choices deep, {} states/s", grouped(speed))
-}
-
-/// Reads an exploration that was stopped.
-fn go_on_from(search: &Search, file: &Path) -> Result<Saved, Exit> {
-    let read = File::open(file).and_then(|open| Saved::read(search, &mut BufReader::new(open)));
-    read.map_err(|error| {
-        say(format_args!("error: {}: {error}", file.display()));
-        Exit::Usage
-    })
-}
-
-/// Writes an exploration that was stopped. Removes the file of one that is over.
-fn save(rest: Option<&Saved>, search: &Search, file: &Path) -> std::io::Result<()> {
-    match rest {
-        Some(rest) => write_with(file, |out| rest.write(search, out)),
-        None if file.exists() => remove_file(file),
-        None => Ok(()),
-    }
 }
 
 /// The scenario of the cluster.
@@ -190,32 +206,4 @@ fn search(explore: &Explore, batch: &Batch<'_>) -> Search {
         most: explore.steps.map(usize::from),
         runner: batch.runner,
     }
-}
-
-/// Writes the capsule of a schedule. `place` is the name of the folder.
-fn keep(violation: &Violation, batch: &Batch<'_>, folder: &Folder, place: &str) -> Result<Shown, Exit> {
-    let (property, name) = (violation.finding.property, &violation.plan.name);
-    let about = format!("{} is violated. An exploration has found this schedule.", property.title());
-    let Some((text, step)) = explored_capsule(&violation.plan, property, batch.runner, &about) else {
-        say(format_args!(
-            "error: a schedule violates {property} only while no time passes between its events; the system depends on the time"
-        ));
-        return Err(Exit::NotReproduced);
-    };
-    let file = format!("{}-{}.json", name.replace('/', "-"), property.name());
-    let capsule = folder.keep(&file, &text).map_err(|error| verdict_on(place, &error))?;
-    Ok(Shown { property, step, capsule })
-}
-
-/// The explanation of a schedule that was found.
-fn explained(shown: &Shown, program: &str, systems: &[Listed]) -> Page {
-    let file = Path::new(&shown.capsule);
-    let explain = || {
-        let loaded = load_file(file, None).ok()?;
-        let (verdict, story) = story_of(file, program, systems)?;
-        let asked = whitewater_report::subject::Asked { program: program.to_owned(), ..Default::default() };
-        let subject = one::subject(&loaded, verdict.seed, asked);
-        Some(Why { subject: &subject, verdict: &verdict, story: &story }.page())
-    };
-    explain().unwrap_or_default()
 }

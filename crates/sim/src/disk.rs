@@ -132,11 +132,11 @@ pub(crate) struct Disk {
     torn: Option<Torn>,
 }
 
-/// What the disk holds, without the names of states, which differ from run to run.
+/// What the disk holds, durable or not.
 impl Hash for Disk {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let covers = |snapshot: &Snapshot| (snapshot.last_index, snapshot.last_term);
-        (self.hard_state, covers(&self.snapshot), &self.log, &self.kept).hash(hasher);
+        let covers = |snapshot: &Snapshot| (snapshot.last_index, snapshot.last_term, snapshot.state);
+        (self.hard_state, covers(&self.snapshot), &self.log, &self.kept, &self.to_keep).hash(hasher);
         for record in self.written.iter() {
             (record.hard_state, record.snapshot, record.keeps, record.suffix).hash(hasher);
         }

@@ -340,7 +340,7 @@ impl<S: System> World<S> {
     }
 
     /// Compares the whole state of all nodes in the slow, obvious way.
-    fn audit(&mut self) {
+    pub(crate) fn audit(&mut self) {
         if !self.environment.checked {
             return;
         }

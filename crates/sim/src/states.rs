@@ -11,7 +11,7 @@
 //! This is invisible from outside: the tests compare it with one machine for each node.
 
 use crate::machine::{Last, Machine};
-use crate::words::{Snapshot, StateName};
+use crate::words::StateName;
 use std::collections::BTreeMap;
 use std::iter::Peekable;
 use std::ops::RangeInclusive;
@@ -138,9 +138,14 @@ impl States {
         self.places[node.slot()].reset();
     }
 
-    /// The hash of the state in a snapshot.
-    pub(crate) fn hash_in(&self, snapshot: Snapshot) -> u64 {
-        if snapshot.last_index == 0 { 0 } else { self.state_named(snapshot.state).hash }
+    /// The names of all captured states.
+    pub(crate) fn names(&self) -> impl Iterator<Item = StateName> {
+        (0..self.captured.len() as u64).map(StateName)
+    }
+
+    /// The last index that a node has applied, and the hash of its state.
+    pub(crate) fn state(&self, node: NodeId) -> State {
+        self.places[node.slot()].machine.state()
     }
 
     /// The hash of a node's state.

@@ -2,11 +2,12 @@
 
 use crate::batch::MakeRunner;
 use crate::explore::tree::{Branch, Tree};
+use crate::explore::{Pause, Violation};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use whitewater_check::finding::Finding;
-use whitewater_sim::explore::{Bounds, Choice, Explorer, Grain, Table};
+use whitewater_sim::explore::{Bounds, Choice, Explorer, Grain, Reached, Table};
 use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 
@@ -36,6 +37,12 @@ pub(super) struct Piece {
     pub violated: Vec<(u32, Finding)>,
     /// How many choices there were.
     pub choices: u64,
+    /// How many states were visited.
+    pub visited: u64,
+    /// How far the schedules have got.
+    pub reached: Reached,
+    /// The failure of an external program that ended the piece, and the length of its schedule.
+    pub program_failure: Option<(Violation, usize)>,
 }
 
 /// What an exploration is about.
@@ -77,6 +84,7 @@ pub(super) fn work(
     explorer: &mut dyn Explorer,
     way: &mut Vec<u32>,
     task: &Task,
+    pause: Pause<'_>,
 ) -> Result<Vec<Piece>, Unsupported> {
     let mut pieces = Vec::new();
     loop {
@@ -85,7 +93,17 @@ pub(super) fn work(
             return Ok(pieces);
         }
         let states = first..task.states.end.min(first + PIECE);
-        pieces.push(look_at(explorer, way, task, states)?);
+        let mut piece = Piece { first, ..Piece::default() };
+        if let Err(refusal) = look_at(explorer, way, task, states.clone(), pause, &mut piece) {
+            let (finding, plan, length) = explorer.program_failure().ok_or(refusal)?;
+            piece.program_failure = Some((Violation { finding, plan }, length));
+        }
+        let is_cut_short = piece.program_failure.is_some() || piece.visited < states.len() as u64;
+        pieces.push(piece);
+        if is_cut_short {
+            // Later pieces would be dropped, so no thread needs to take them.
+            task.taken.fetch_max(task.states.len() as u32 / PIECE + 1, Ordering::Relaxed);
+        }
     }
 }
 
@@ -94,11 +112,16 @@ fn look_at(
     here: &mut Vec<u32>,
     task: &Task,
     states: Range<u32>,
-) -> Result<Piece, Unsupported> {
+    pause: Pause<'_>,
+    piece: &mut Piece,
+) -> Result<(), Unsupported> {
     let Task { tree, level, .. } = task;
-    let mut piece = Piece { first: states.start, ..Piece::default() };
     let (mut judged, mut way) = (Table::<()>::default(), Vec::new());
     for number in states {
+        if piece.visited > 0 && pause() {
+            break;
+        }
+        piece.visited += 1;
         tree.way(*level, number, &mut way);
         let kept = here.iter().zip(&way).take_while(|(a, b)| a == b).count();
         let choices: Vec<Choice> =
@@ -106,15 +129,23 @@ fn look_at(
         explorer.go(kept, &choices);
         std::mem::swap(here, &mut way);
         let print = explorer.judged_by();
-        if !tree.has_judged(print) && !judged.contains_key(&print) {
-            if let Some(finding) = explorer.judge()? {
+        let is_expected = tree.has_seen(explorer.fingerprint());
+        if !is_expected || !tree.has_judged(print) && !judged.contains_key(&print) {
+            let finding = explorer.judge()?;
+            piece.reached.merge(explorer.reached().unwrap_or_default());
+            if let Some(finding) = finding {
                 piece.violated.push((number, finding));
                 continue;
+            }
+            if !is_expected {
+                let why = "after the same events, the cluster is not always in the same state: the system \
+                           has changed, is not deterministic, or has fingerprints that omit some state";
+                return Err(Unsupported(why.to_owned()));
             }
             judged.insert(print, ());
             piece.judged.push(print);
         }
-        let Piece { found, choices, .. } = &mut piece;
+        let Piece { found, choices, .. } = piece;
         explorer.look_ahead(&mut |choice, print| {
             *choices += 1;
             if !tree.has_seen(print) {
@@ -122,5 +153,5 @@ fn look_at(
             }
         })?;
     }
-    Ok(piece)
+    Ok(())
 }

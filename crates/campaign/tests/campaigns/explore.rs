@@ -3,7 +3,7 @@
 
 use std::io::Cursor;
 use whitewater_campaign::capsule::explored_capsule;
-use whitewater_campaign::explore::{End, Explored, Limits, Saved, Search, explore, left};
+use whitewater_campaign::explore::{End, Explored, Identity, Limits, Saved, Search, explore, left};
 use whitewater_check::property::Property;
 use whitewater_sim::explore::{Bounds, Choice, Explorer, Grain};
 use whitewater_sim::plan::{Plan, Stored};
@@ -11,14 +11,18 @@ use whitewater_sim::run::{Runner, Simulation};
 use whitewater_sim::scenario::Scenario;
 use whitewater_systems::whitewater::Whitewater;
 
-const LIMITS: Limits = Limits { threads: 2, memory: 1 << 30 };
+pub(crate) const LIMITS: Limits = Limits { threads: 2, memory: 1 << 30 };
 
 fn runner() -> Box<dyn Runner> {
     Box::new(Simulation::<Whitewater>::new())
 }
 
 /// Three servers with at most this many timeouts, heartbeats, requests and crashes.
-fn search(bug: Option<&str>, [timeouts, heartbeats, requests, crashes]: [u8; 4], grain: Grain) -> Search {
+pub(crate) fn search(
+    bug: Option<&str>,
+    [timeouts, heartbeats, requests, crashes]: [u8; 4],
+    grain: Grain,
+) -> Search {
     let text =
         r#"{ "version": 1, "name": "explored", "about": "A small cluster.", "nodes": 3, "run_for": "1s" }"#;
     let mut plan = Scenario::parse("explored", text).expect("it is a scenario").plan(1);
@@ -92,20 +96,33 @@ fn threads_and_breaks_change_nothing() {
         let whole = found(&search);
         let alone = explore(&search, Limits { threads: 1, ..LIMITS }, None, &mut |_| true).expect("it can").0;
         assert_eq!(told(&alone), told(&whole));
-        let mut from = None;
+        let (identity, mut from) = (Identity::of(&search, 0), None);
         let in_parts = loop {
             let (part, rest) = explore(&search, LIMITS, from, &mut |_| false).expect("it can");
             let Some(rest) = rest else { break part };
             let mut file = Vec::new();
-            rest.write(&search, &mut file).expect("memory can be written");
-            from = Some(Saved::read(&search, &mut Cursor::new(&file)).expect("it is the same exploration"));
-            let other =
-                Search { most: None, bounds: Bounds { copies: Some(3), ..search.bounds }, ..search.clone() };
-            let refusal = Saved::read(&other, &mut Cursor::new(&file)).expect_err("it has other bounds");
-            assert!(refusal.to_string().contains("other bounds"), "{refusal}");
+            rest.write_for(identity, &mut file).expect("memory can be written");
+            from = Some(
+                Saved::read_for(identity, &mut Cursor::new(&file)).unwrap().expect("nothing has changed"),
+            );
         };
         assert_eq!(told(&in_parts), told(&whole));
     }
+}
+
+#[test]
+fn a_checkpoint_opens_only_for_its_own_search() {
+    let (search, mut file) = (search(None, [2, 0, 0, 0], Grain::Changes), Vec::new());
+    let (_, rest) = explore(&search, LIMITS, None, &mut |_| false).expect("it can");
+    rest.expect("it was stopped").write(&search, &mut file).expect("memory can be written");
+    for file in [&file[..], b"whitewater exploration 1, version 0.1.0, 0123456789abcdef\n"] {
+        let from = Saved::read(&search, &mut Cursor::new(file)).expect("it opens");
+        let (resumed, _) = explore(&search, LIMITS, Some(from), &mut |_| true).expect("it can");
+        assert_eq!(told(&resumed), told(&found(&search)));
+    }
+    let other = Search { bounds: Bounds { copies: Some(3), ..search.bounds }, ..search };
+    let refusal = Saved::read(&other, &mut Cursor::new(&file)).expect_err("it has other bounds");
+    assert!(refusal.to_string().contains("other bounds"), "{refusal}");
 }
 
 fn told(explored: &Explored) -> (End, Vec<u64>, u64, Vec<String>) {
@@ -173,7 +190,7 @@ fn known_states_hide_no_mistake() {
         (None, 2, [2, 0, 2, 0], None),
         (Some("votes-twice"), 3, [2, 0, 0, 0], Some(6)),
         (Some("forgets-vote"), 3, [2, 0, 0, 1], Some(7)),
-        (Some("half-is-a-majority-of-copies"), 2, [1, 0, 1, 1], Some(5)),
+        (Some("half-is-a-majority-of-copies"), 2, [1, 0, 1, 1], Some(4)),
         (Some("half-is-a-majority-of-copies"), 3, [2, 0, 0, 0], Some(6)),
         (Some("counts-refusals"), 2, [2, 0, 0, 0], Some(6)),
     ] {

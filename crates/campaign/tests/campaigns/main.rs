@@ -5,6 +5,8 @@ mod campaign;
 mod cases;
 mod debug;
 mod explore;
+mod explore_cross_check;
+mod explore_soundness;
 mod fit;
 mod fuzz;
 mod mistakes;

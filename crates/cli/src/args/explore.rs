@@ -9,23 +9,24 @@ use std::time::Duration;
 
 /// The help below the options.
 const HELP: &str = "\
-Every message may come late, any number of times, or never. So no option is needed for lost messages; --copies limits how
-many come twice. Disks answer at once, and clocks stand still.
+Every message may be delayed, reordered or lost. If the system has fingerprints, it may also be duplicated any
+number of times; otherwise use --copies. Disks answer at once, and time passes only before a timeout or a
+heartbeat. The result lists what was not modelled.
 
 Examples:
   whitewater explore --timeouts 2 --heartbeats 2 --requests 1 --crashes 1
   whitewater explore --bug votes-twice
   whitewater explore --steps 12 --system raft-rs
 
-Exit codes: 0 everything held, 1 a property was violated, 2 wrong usage, 3 stopped before everything was visited";
+Exit codes: 0 passed, 1 a property was violated, 2 wrong usage or refused, 3 incomplete or no leader elected";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = HELP)]
 pub(crate) struct Explore {
-    /// A scenario whose servers, system and disks are explored [default: 3 servers]
+    /// A scenario whose nodes, system and disks are explored [default: 3 nodes]
     #[arg(value_name = "SCENARIO", value_hint = ValueHint::FilePath)]
     pub(crate) scenario: Option<PathBuf>,
-    /// How many servers there are
+    /// How many nodes there are
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9), value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) nodes: Option<u8>,
     /// How many election timers run out
@@ -37,10 +38,10 @@ pub(crate) struct Explore {
     /// How many writes a client asks a leader for
     #[arg(long, default_value_t = 1, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) requests: u8,
-    /// How many servers crash, between two steps or in the middle of one
+    /// How many nodes crash, between two steps or in the middle of one
     #[arg(long, default_value_t = 1, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) crashes: u8,
-    /// How many messages come once more [default: any number]
+    /// How many messages are duplicated [default: any number; 0 for a system without fingerprints]
     #[arg(long, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) copies: Option<u8>,
     /// How many messages are lost; any number is always covered, because a message may also come after the end
@@ -52,7 +53,7 @@ pub(crate) struct Explore {
     /// Stop after this time, such as 10m
     #[arg(long = "for", value_parser = wall_time, value_name = "TIME", value_hint = ValueHint::Other)]
     pub(crate) limit: Option<Duration>,
-    /// Keep what was visited in this file when the exploration is stopped, and go on from there the next time
+    /// Write checkpoints to this file, and resume from it if it exists
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) save: Option<PathBuf>,
     /// How much memory the states may need, such as 500MB or 8GB

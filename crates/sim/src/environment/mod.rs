@@ -33,6 +33,7 @@ use crate::story::Story;
 use crate::trace::{Detail, Trace, What};
 use crate::words::{Alarm, Leases};
 use std::iter;
+use std::sync::atomic::AtomicBool;
 use whitewater_check::checks::Checks;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
@@ -83,6 +84,8 @@ pub(crate) struct Environment {
     pub network: Network,
     pub connections: Connections,
     pub interceptor: Interceptor,
+    /// Set when a node reads its clock, for `explore`. Atomic because a node reads it through `&self`.
+    pub clock_read: AtomicBool,
     pub processes: Vec<Process>,
     pub states: States,
     /// The last look at each replica, by node; the default for a node that is down.
@@ -126,6 +129,7 @@ impl Environment {
             network: Network::default(),
             connections: Connections::default(),
             interceptor: Interceptor::default(),
+            clock_read: AtomicBool::new(false),
             processes: Vec::new(),
             states: States::default(),
             looks: Vec::new(),

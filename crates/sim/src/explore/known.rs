@@ -4,11 +4,12 @@ use crate::explore::state::{Flying, State};
 use crate::explore::told;
 use crate::explore::trial::{Step, Trial};
 use crate::explore::{Bounds, Choice, Grain, Happens, LAST_EFFECT, Table};
-use crate::plan::Plan;
+use crate::plan::{MEMBERS, Plan};
 use crate::replica::{System, Unsupported};
 use crate::world::systems::Systems;
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
+use whitewater_check::types::NodeId;
 
 /// How many steps are remembered that do something, at about 300 bytes each. Of the others there may be three times as many,
 /// at 20 bytes each.
@@ -17,14 +18,9 @@ const MOST: usize = 1 << 20;
 /// The place of steps that do nothing.
 const NOWHERE: u32 = u32::MAX;
 
-/// Stands for an event, and for the state of the node that handles it.
-fn key(state: &State, happens: Happens) -> u64 {
-    state.nodes[state.actor(happens).slot()].print.rotate_left(31) ^ state.input(happens)
-}
-
 /// The steps that are known, and a cluster to try others.
 pub(super) struct Known<S: System> {
-    trial: Trial<S>,
+    pub trial: Trial<S>,
     /// The nodes that are alike but for their names, as a set.
     alike: u64,
     /// Whether messages stay on their way when they arrive.
@@ -38,14 +34,13 @@ pub(super) struct Known<S: System> {
 
 impl<S: System> Known<S> {
     pub(super) fn new(plan: Plan, bounds: Bounds) -> Result<Self, Unsupported> {
-        let are_alike = plan.stored.is_empty() && Systems::<S>::configure(&plan)?.treat_nodes_alike();
-        let mut keeps = bounds.copies.is_none();
-        let mut trial = Trial::new(plan.clone(), keeps)?;
-        if keeps && !trial.has_prints {
-            // A node that is known by what it has handled would never see an end of copies.
-            keeps = false;
-            trial = Trial::new(plan, keeps)?;
-        }
+        let systems = Systems::<S>::configure(&plan)?;
+        (0..plan.nodes).try_for_each(|node| systems.of(NodeId(node)).explorable())?;
+        let founders = plan.system.options.get(MEMBERS);
+        let has_outsiders = founders.is_some_and(|count| (1..u64::from(plan.nodes)).contains(count));
+        let are_alike = plan.stored.is_empty() && !has_outsiders && systems.treat_nodes_alike();
+        let trial = Trial::new(plan, bounds.copies.is_none())?;
+        let (keeps, are_alike) = (trial.keeps, are_alike && trial.envelopes().is_empty());
         Ok(Self {
             trial,
             alike: if are_alike { u64::MAX } else { 0 },
@@ -58,8 +53,7 @@ impl<S: System> Known<S> {
 
     /// The state in which all nodes have just started.
     pub(super) fn first(&self, left: Bounds) -> State {
-        let nodes = self.trial.nodes().to_vec();
-        State { nodes, flying: Vec::new(), facts: Vec::new(), left, alike: self.alike }
+        State { alike: self.alike, ..self.trial.state(left) }
     }
 
     /// Returns true if a message that changes nothing can arrive without being noticed.
@@ -71,7 +65,7 @@ impl<S: System> Known<S> {
     /// arrived. That is most common, and needs no look at the step.
     #[inline]
     fn step(&mut self, state: &State, way: &[Choice], choice: Choice) -> Option<&Step> {
-        let key = key(state, choice.happens) ^ u64::from(choice.crash_after) << 56;
+        let key = state.key(choice);
         let place = self.places.get(&key).copied();
         let place = place.unwrap_or_else(|| self.try_out(key, state, way, choice));
         self.steps.get(place as usize)
@@ -83,11 +77,16 @@ impl<S: System> Known<S> {
         if self.steps.len() >= MOST || self.places.len() >= 4 * MOST {
             self.steps.clear();
             self.places.clear();
+            self.crashes.clear();
         }
         self.trial.repeat(way);
-        let step = self.trial.step(choice);
-        let is_idle = step.node == state.nodes[state.actor(choice.happens).slot()] && step.sent.is_empty();
-        let place = if is_idle && !step.replies { NOWHERE } else { self.steps.len() as u32 };
+        self.trial.expect_state(state);
+        let Some(step) = self.trial.step(choice) else { return NOWHERE };
+        let is_idle = step.node == state.nodes[state.actor(choice.happens).slot()]
+            && step.shared == state.shared
+            && step.sent.is_empty()
+            && !passes_time(choice, &step);
+        let place = if is_idle { NOWHERE } else { self.steps.len() as u32 };
         if place != NOWHERE {
             self.steps.push(step);
         }
@@ -125,8 +124,9 @@ impl<S: System> Known<S> {
         let actor = state.actor(choice.happens);
         state.alike &= !actor.bit();
         let node = actor.slot();
-        let mut changes = state.nodes[node] != step.node;
-        state.nodes[node] = step.node;
+        let mut changes =
+            state.nodes[node] != step.node || state.shared != step.shared || passes_time(choice, step);
+        (state.nodes[node], state.shared) = (step.node, step.shared);
         state.left.take(choice);
         if let Happens::Arrives(number) = choice.happens
             && !keeps
@@ -155,7 +155,8 @@ impl<S: System> Known<S> {
                 && let Some(step) = self.step(state, way, choice)
             {
                 let says_more = || step.sent.iter().any(|sent| !state.has(sent));
-                if step.node == node && says_more() && step.facts.iter().all(|fact| state.knows(*fact)) {
+                let is_unchanged = step.node == node && step.shared == state.shared;
+                if is_unchanged && says_more() && step.facts.iter().all(|fact| state.knows(*fact)) {
                     self.make(state, way, choice);
                 }
             }
@@ -173,10 +174,10 @@ impl<S: System> Known<S> {
         mut each: impl FnMut(&mut Self, &mut Vec<Choice>, Choice),
     ) {
         each(self, way, Choice { happens, crash_after: 0 });
-        if state.left.crashes == 0 || matches!(happens, Happens::Crash(_) | Happens::Restart(_)) {
+        if !state.may_crash_in(happens) {
             return;
         }
-        let key = key(state, happens);
+        let key = state.key(Choice { happens, crash_after: 0 });
         let points = self.crashes.get(&key).cloned().unwrap_or_else(|| {
             let points: Rc<[u8]> = self.crash_points(state, way, happens).into();
             self.crashes.insert(key, Rc::clone(&points));
@@ -195,44 +196,41 @@ impl<S: System> Known<S> {
         };
         let covers = |one: &Step, other: &Step| {
             one.node == other.node
-                && other.sent.iter().all(|sent| one.sent.contains(sent))
+                && one.shared == other.shared
+                && one.sent.starts_with(&other.sent)
                 && other.facts.iter().all(|fact| one.facts.contains(fact))
         };
-        let (mut points, mut steps) = (Vec::new(), vec![idle]);
+        // A crash before the event covers nothing if the event lets time pass.
+        let is_timed = passes_time(Choice { happens, crash_after: 0 }, &last);
+        let (mut points, mut steps) = (Vec::new(), if is_timed { Vec::new() } else { vec![idle] });
         for crash_after in [LAST_EFFECT].into_iter().chain(1..LAST_EFFECT) {
-            let Some(step) = step(happens, crash_after) else { break };
+            let Some(step) = step(happens, crash_after) else { return points };
             let is_last = crash_after != LAST_EFFECT && step == last;
             if !steps.iter().any(|other| covers(other, &step)) {
                 points.push(crash_after);
                 steps.push(step);
             }
             if is_last {
-                break;
+                return points;
             }
         }
+        self.trial.refuse(format!(
+            "a step has {LAST_EFFECT} or more effects, too many to crash after each; use shorter logs, or \
+             --crashes 0"
+        ));
         points
     }
 
     /// Judges a state in a real cluster, which goes the way there.
     pub(super) fn judge(&mut self, state: &State, way: &[Choice]) -> Result<Option<Finding>, Unsupported> {
         self.trial.repeat(way);
-        if self.trial.is_in(state) {
-            return Ok(self.trial.violated().cloned());
-        }
-        let name = &self.trial.plan().system.name;
-        Err(Unsupported(format!(
-            "after the same events, a node of {name} is not always in the same state, or its fingerprint leaves something out"
-        )))
+        self.trial.expect_state(state);
+        self.trial.audit();
+        self.trial.check().map(|()| self.trial.violated().cloned())
     }
+}
 
-    /// The way as a scenario. It has its own cluster, in which messages do not stay on their way.
-    pub(super) fn scenario(&mut self, way: &[Choice]) -> Result<Plan, Unsupported> {
-        self.trial.repeat(&[]);
-        let mut events = Vec::new();
-        for choice in way {
-            events.push((*choice, self.trial.message(choice.happens)));
-            self.trial.step(*choice);
-        }
-        Ok(told::scenario(Trial::<S>::new(self.trial.plan(), false)?, &events))
-    }
+/// Returns true if a choice advances the clocks of a system that reads them.
+fn passes_time(choice: Choice, step: &Step) -> bool {
+    step.shared.reads_clock && told::time_before(choice.happens).is_some()
 }

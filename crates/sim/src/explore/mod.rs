@@ -1,10 +1,9 @@
 //! Schedules made of choices: what happens next in a small cluster, instead of what luck brings.
 //!
-//! The cluster runs in the same world as any other run, with the same checks. Its messages are all held, its timers never
-//! run out by themselves, and its disks need no time. What a node does depends only on its state and on what it handles.
-//! So a step that was tried once in a real cluster is known wherever it comes up again, and a state of the cluster is
-//! known by the states of its nodes, the messages on their way, and what judgements depend on. Each combination of the
-//! first and the last is built and judged in a real cluster once.
+//! The cluster runs in the same world as any other run, with the same checks. Its messages are all held, its
+//! timers fire only when chosen, and its disks need no time. The result of a step depends only on the node,
+//! the event, the time and the history that nodes share. So a step is run once in a real cluster and then
+//! cached. States that look the same to the checks are built and judged in a real cluster once.
 //!
 //! An [`Explorer`] stands in one state, lists the [`Choice`]s that it has there, and goes where it is told to. Whoever uses
 //! it decides which states to visit.
@@ -15,15 +14,23 @@
 //! | states, and what may happen in them | `state` |
 //! | the steps that nodes are known to do | `known` |
 //! | a real cluster, to try steps and to judge states | `trial` |
+//! | fingerprints of nodes and messages | `observe` |
+//! | the history that nodes share | `ledger` |
+//! | random schedules | `sample` |
 //! | a schedule as a scenario | `told` |
 
 mod fingerprint;
 mod known;
+mod ledger;
+mod observe;
+mod sample;
 mod state;
 mod told;
 mod trial;
 
 pub use fingerprint::{Fingerprint, Table, fingerprint};
+pub use ledger::Reached;
+pub use sample::Sample;
 
 use crate::explore::known::Known;
 use crate::explore::state::State;
@@ -176,11 +183,36 @@ pub trait Explorer {
     ///
     /// # Errors
     ///
-    /// If more messages are on their way than choices can tell apart.
+    /// If more messages are on their way than choices can tell apart, if the system does not behave
+    /// the same twice, or after an [`Explorer::program_failure`].
     fn look_ahead(&mut self, each: &mut dyn FnMut(Choice, u64)) -> Result<(), Unsupported>;
 
     /// The way to the present state, as a scenario without any luck.
     fn scenario(&mut self) -> Plan;
+
+    /// How far the schedule got that was judged last. `None` if this explorer does not keep track.
+    fn reached(&self) -> Option<Reached> {
+        None
+    }
+
+    /// Runs one random schedule within the bounds in a real cluster. The present state stays as it is. By
+    /// default the schedule is empty.
+    ///
+    /// # Errors
+    ///
+    /// If a step has another result than the same step had before in a sample, or after an
+    /// [`Explorer::program_failure`].
+    fn sample(&mut self, seed: u64) -> Result<Sample, Unsupported> {
+        let _ = seed;
+        Ok(Sample::default())
+    }
+
+    /// After an error: the violation, its schedule and the number of events in it, if the cause is that an
+    /// external program died, hung or broke the protocol. The explorer stops at the first such failure,
+    /// because each one costs a new process or a timeout.
+    fn program_failure(&mut self) -> Option<(Finding, Plan, usize)> {
+        None
+    }
 }
 
 /// Explores a cluster of one system.
@@ -193,6 +225,9 @@ pub(crate) struct Exploration<S: System> {
     way: Vec<Choice>,
     /// A state that is made and not kept.
     next: State,
+    reached: Reached,
+    /// The results of the steps of all samples.
+    sampled: Table<u64>,
 }
 
 impl<S: System> fmt::Debug for Exploration<S> {
@@ -207,7 +242,8 @@ impl<S: System> Exploration<S> {
         let known = Known::<S>::new(told::laboratory(plan), bounds)?;
         let first = known.first(bounds);
         let grain = if known.keeps_messages() { grain } else { Grain::Events };
-        Ok(Self { known, grain, next: first.clone(), states: vec![(first, 0)], way: Vec::new() })
+        let (way, reached, sampled) = Default::default();
+        Ok(Self { known, grain, next: first.clone(), states: vec![(first, 0)], way, reached, sampled })
     }
 
     fn here(&self) -> &State {
@@ -221,7 +257,11 @@ impl<S: System> Explorer for Exploration<S> {
         self.way.truncate(self.states[kept].1);
         for choice in choices {
             let mut state = self.here().clone();
-            self.known.follow(&mut state, &mut self.way, *choice, self.grain);
+            if state.has_subject(choice.happens) {
+                self.known.follow(&mut state, &mut self.way, *choice, self.grain);
+            } else {
+                self.known.trial.diverged();
+            }
             self.states.push((state, self.way.len()));
         }
     }
@@ -236,7 +276,9 @@ impl<S: System> Explorer for Exploration<S> {
 
     fn judge(&mut self) -> Result<Option<Finding>, Unsupported> {
         let Self { known, states, way, .. } = self;
-        known.judge(&states.last().expect("the first state is never left").0, way)
+        let finding = known.judge(&states.last().expect("the first state is never left").0, way)?;
+        self.reached = known.trial.reached();
+        Ok(finding)
     }
 
     fn repeats_messages(&self) -> bool {
@@ -264,10 +306,28 @@ impl<S: System> Explorer for Exploration<S> {
                 way.truncate(length);
             });
         }
-        Ok(())
+        known.trial.check()
     }
 
     fn scenario(&mut self) -> Plan {
-        self.known.scenario(&self.way).expect("the system was configured before")
+        let reads_clock = self.here().shared.reads_clock;
+        told::scenario(&mut self.known.trial, &self.way, reads_clock)
+    }
+
+    fn reached(&self) -> Option<Reached> {
+        Some(self.reached)
+    }
+
+    fn sample(&mut self, seed: u64) -> Result<Sample, Unsupported> {
+        sample::run(&mut self.known.trial, self.states[0].0.left, seed, &mut self.sampled)
+    }
+
+    fn program_failure(&mut self) -> Option<(Finding, Plan, usize)> {
+        let trial = &mut self.known.trial;
+        let (way, finding) = trial.program_failure.take()?;
+        let refusal = trial.refusal.take();
+        let plan = told::scenario(trial, &way, true);
+        trial.refusal = refusal;
+        Some((finding, plan, way.len()))
     }
 }

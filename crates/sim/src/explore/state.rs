@@ -4,18 +4,31 @@ use crate::explore::{About, Bounds, Choice, Happens, fingerprint};
 use whitewater_check::types::NodeId;
 
 /// What is known of a node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     /// The fingerprint of its state and its disk.
     pub print: u64,
+    /// The fingerprint of the part of it that the checks can see.
+    pub visible: u64,
     pub is_up: bool,
     pub leads: bool,
+    /// Whether its election timer can fire.
+    pub times_out: bool,
     /// Whether its interval timer is set.
     pub ticks: bool,
 }
 
+/// What a step may depend on besides its node, its event and the time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Shared {
+    /// The fingerprint of the ledger, and of whether a step has violated a property.
+    pub print: u64,
+    /// Whether any node has read its clock. From then on, the passing of time is a change of state.
+    pub reads_clock: bool,
+}
+
 /// A message that is on its way.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Flying {
     pub from: NodeId,
     pub to: NodeId,
@@ -35,10 +48,10 @@ impl Flying {
 #[derive(Debug)]
 pub(super) struct State {
     pub nodes: Vec<Node>,
+    pub shared: Shared,
     /// The messages on their way, in the order in which they were sent.
     pub flying: Vec<Flying>,
-    /// What judgements depend on besides the nodes, sorted: who has ever led in a term, which entries there were, which
-    /// were committed, and which requests were answered.
+    /// The unordered history, sorted: which node led each term, and which entries were held and committed.
     pub facts: Vec<u64>,
     /// What may still happen.
     pub left: Bounds,
@@ -49,16 +62,16 @@ pub(super) struct State {
 
 impl Clone for State {
     fn clone(&self) -> Self {
-        let Self { nodes, flying, facts, left, alike } = self;
+        let Self { nodes, shared, flying, facts, left, alike } = self;
         let (nodes, flying, facts) = (nodes.clone(), flying.clone(), facts.clone());
-        Self { nodes, flying, facts, left: *left, alike: *alike }
+        Self { nodes, shared: *shared, flying, facts, left: *left, alike: *alike }
     }
 
     fn clone_from(&mut self, other: &Self) {
         self.nodes.clone_from(&other.nodes);
         self.flying.clone_from(&other.flying);
         self.facts.clone_from(&other.facts);
-        (self.left, self.alike) = (other.left, other.alike);
+        (self.shared, self.left, self.alike) = (other.shared, other.left, other.alike);
     }
 }
 
@@ -66,13 +79,14 @@ impl State {
     /// The fingerprint of the whole state.
     pub(super) fn fingerprint(&self) -> u64 {
         let flying = self.flying.iter().fold(0_u64, |sum, flying| sum.wrapping_add(flying.print));
-        fingerprint(&(self.judged_by(), flying, self.left))
+        let nodes = self.nodes.iter().fold(0_u64, |sum, node| sum.wrapping_add(node.print));
+        fingerprint(&(self.judged_by(), nodes, flying, self.left))
     }
 
     /// The fingerprint of what judgements depend on.
     pub(super) fn judged_by(&self) -> u64 {
-        let nodes = self.nodes.iter().map(|node| node.print);
-        nodes.chain(self.facts.iter().copied()).fold(0, u64::wrapping_add)
+        let nodes = self.nodes.iter().map(|node| node.visible);
+        nodes.chain(self.facts.iter().copied()).fold(self.shared.print, u64::wrapping_add)
     }
 
     /// The node that handles an event.
@@ -83,17 +97,33 @@ impl State {
         }
     }
 
-    /// The fingerprint of what the node that acts gets to handle.
-    pub(super) fn input(&self, happens: Happens) -> u64 {
-        match happens {
+    /// Identifies everything that the result of a choice depends on. The timers that are left give the time.
+    #[inline]
+    pub(super) fn key(&self, Choice { happens, crash_after }: Choice) -> u64 {
+        let event = match happens {
+            Happens::Arrives(number) | Happens::CopyArrives(number) => self.flying[usize::from(number)].print,
             Happens::Timeout(_) => 1,
             Happens::Heartbeat(_) => 2,
-            // Which number the request has depends on the requests before it, and on their answers.
-            Happens::Request(_) => fingerprint(&(self.left.requests, &self.facts)),
-            Happens::Arrives(number) | Happens::CopyArrives(number) => self.flying[usize::from(number)].print,
-            Happens::Crash(_) => 3,
-            Happens::Restart(_) => 4,
+            Happens::Request(_) => 3,
+            Happens::Crash(_) => 4,
+            Happens::Restart(_) => 5,
+        };
+        let rest = u32::from_le_bytes([0, crash_after, self.left.timeouts, self.left.heartbeats]);
+        let node = self.nodes[self.actor(happens).slot()].print;
+        node.rotate_left(31) ^ self.shared.print.rotate_left(13) ^ event ^ u64::from(rest)
+    }
+
+    /// Returns true if the node or message of an event exists.
+    pub(super) fn has_subject(&self, happens: Happens) -> bool {
+        match happens.about() {
+            About::Node(node) => node.slot() < self.nodes.len(),
+            About::Message(number) => number < self.flying.len(),
         }
+    }
+
+    /// Returns true if the node may crash while it handles this event.
+    pub(super) fn may_crash_in(&self, happens: Happens) -> bool {
+        self.left.crashes > 0 && !matches!(happens, Happens::Crash(_) | Happens::Restart(_))
     }
 
     /// Returns true if this message is on its way.
@@ -129,7 +159,7 @@ impl State {
         }
         for (id, node) in (0..).map(NodeId).zip(&self.nodes) {
             let mut add = |happens, can| events.extend(Some(happens).filter(|_| can));
-            add(Happens::Timeout(id), timeouts > 0 && node.is_up);
+            add(Happens::Timeout(id), timeouts > 0 && node.is_up && node.times_out);
             add(Happens::Heartbeat(id), heartbeats > 0 && node.is_up && node.ticks);
             add(Happens::Request(id), requests > 0 && node.leads);
             add(Happens::Crash(id), crashes > 0 && node.is_up);

@@ -5,8 +5,8 @@ use crate::environment::flight::Envelope;
 use crate::explore::trial::{Trial, effects_before_crash};
 use crate::explore::{About, Choice, Happens};
 use crate::plan::{
-    Act, ClockPlan, CrashLeaves, DiskPlan, Due, Interference, LinkPlan, MessagePick, Messages, NetworkPlan,
-    Plan, Target, TimelineAct, Timing, Traffic,
+    Act, Ask, ClockPlan, CrashLeaves, DiskPlan, Due, Interference, LinkPlan, MessagePick, Messages,
+    NetworkPlan, Plan, Target, TimelineAct, Timing, Traffic,
 };
 use crate::replica::System;
 use whitewater_check::types::Nanos;
@@ -22,7 +22,34 @@ const NEVER: Timing = Timing {
 };
 
 /// Every message.
-const ALL: MessagePick = MessagePick { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
+pub(super) const ALL: MessagePick =
+    MessagePick { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
+
+/// The client, and what it asks for. It follows no redirects, so a choice involves only one node.
+pub(super) const CLIENT: u32 = 1;
+pub(super) const WRITE: Ask = Ask::Put(0);
+
+/// How far all clocks advance before an event: a timer fires only after its period. The margin keeps nodes
+/// off the exact deadline, where the milliseconds between the events of a capsule would matter.
+pub(super) fn time_before(happens: Happens) -> Option<Nanos> {
+    const MARGIN: Nanos = 1_000 * MILLISECOND;
+    match happens {
+        Happens::Timeout(_) => Some(NEVER.election_timeout_max + MARGIN),
+        Happens::Heartbeat(_) => Some(NEVER.heartbeat + MARGIN),
+        Happens::Request(_) | Happens::Arrives(_) | Happens::CopyArrives(_) => None,
+        Happens::Crash(_) | Happens::Restart(_) => None,
+    }
+}
+
+/// Nodes start before the timeline can hold their messages. Slow links keep those messages in flight.
+pub(super) fn delay_first_messages(plan: &mut Plan) {
+    let slow = LinkPlan::reliable(Distribution::constant(NEVER.heartbeat));
+    plan.network.links = vec![(all_nodes(plan), all_nodes(plan), slow)];
+}
+
+fn all_nodes(plan: &Plan) -> u64 {
+    (1 << plan.nodes) - 1
+}
 
 /// The same cluster in surroundings where nothing happens by itself: messages are held, timers do not run out, disks and
 /// clients need no time, and a crash loses what was not synced.
@@ -51,19 +78,36 @@ pub(super) fn laboratory(plan: &Plan) -> Plan {
     }
 }
 
-/// A schedule as a scenario, in the surroundings of the explorer. Each event comes with the fingerprint of the message that
-/// arrives. The messages of this cluster do not stay on their way.
-pub(super) fn scenario<S: System>(mut trial: Trial<S>, events: &[(Choice, Option<u64>)]) -> Plan {
-    let mut plan = trial.plan();
-    for (time, (choice, message)) in (1..).zip(events) {
-        let again = events[time as usize..].iter().any(|(_, other)| other.is_some() && other == message);
-        let happens = message.map_or(choice.happens, |print| trial.arrival(print, again));
-        let choice = Choice { happens, ..*choice };
-        let acts = told(&mut trial, choice);
-        plan.timeline.extend(acts.into_iter().map(|what| act(time * MILLISECOND, what)));
-        plan.run_for = (time + 1) * MILLISECOND;
-        trial.step(choice);
+/// A schedule as a scenario, in the surroundings of the explorer. The last event is not run, because it may
+/// hang an external program.
+pub(super) fn scenario<S: System>(trial: &mut Trial<S>, way: &[Choice], reads_clock: bool) -> Plan {
+    let mut plan = trial.plan().clone();
+    if way.is_empty() {
+        return plan;
     }
+    let message = |before: usize| {
+        trial.repeat(&way[..before]);
+        trial.message(way[before].happens)
+    };
+    let messages: Vec<Option<u64>> = (0..way.len()).map(message).collect();
+    // In a scenario, a message that is delivered does not stay in flight.
+    let keeps = std::mem::replace(&mut trial.keeps, false);
+    trial.begin();
+    for (time, (choice, message)) in (1..).zip(way.iter().zip(&messages)) {
+        let later = &messages[time as usize..];
+        let happens = message.map_or(choice.happens, |print| trial.arrival(print, later.contains(message)));
+        let choice = Choice { happens, ..*choice };
+        let jump = time_before(happens).filter(|_| reads_clock);
+        let jump = jump.map(|by| Act::Jump(Target::Nodes(all_nodes(&plan)), by));
+        let acts = jump.into_iter().chain(told(trial, choice));
+        plan.timeline.extend(acts.map(|what| act(time * MILLISECOND, what)));
+        plan.run_for = (time + 1) * MILLISECOND;
+        if !later.is_empty() {
+            trial.step(choice);
+        }
+    }
+    trial.keeps = keeps;
+    trial.begin();
     plan
 }
 
@@ -72,19 +116,20 @@ fn act(time: Nanos, act: Act) -> TimelineAct {
 }
 
 /// A choice that is about to be made, as acts.
-fn told<S: System>(trial: &mut Trial<S>, Choice { happens, crash_after }: Choice) -> Vec<Act> {
+fn told<S: System>(trial: &Trial<S>, Choice { happens, crash_after }: Choice) -> Vec<Act> {
     let (messages, node) = match happens.about() {
         About::Node(node) => (Messages::default(), node),
         About::Message(number) => {
             let all = trial.envelopes();
-            (named(&all, number), all[number].to)
+            let Some(envelope) = all.get(number) else { return Vec::new() };
+            (named(&all, number), envelope.to)
         }
     };
     let target = Target::node(node);
     let event = match happens {
         Happens::Timeout(_) => Act::Timeout(target),
         Happens::Heartbeat(_) => Act::Traffic(Traffic::Heartbeat(target)),
-        Happens::Request(_) => Act::Request(target, 1),
+        Happens::Request(_) => Act::Ask(target, CLIENT, WRITE),
         Happens::Arrives(_) => Act::Traffic(Traffic::Deliver(messages)),
         Happens::CopyArrives(_) => Act::Traffic(Traffic::DeliverCopy(messages)),
         Happens::Crash(_) => Act::Crash(target),
@@ -99,7 +144,9 @@ fn told<S: System>(trial: &mut Trial<S>, Choice { happens, crash_after }: Choice
 fn named(all: &[Envelope], number: usize) -> Messages {
     let Envelope { brief, from, to, .. } = all[number];
     let is_alike = |other: &&Envelope| {
-        (other.brief.kind, other.from, other.to, other.brief.term) == (brief.kind, from, to, brief.term)
+        // Term 0 cannot be selected, so such a message is counted among those of all terms.
+        (other.brief.kind, other.from, other.to) == (brief.kind, from, to)
+            && (brief.term == 0 || other.brief.term == brief.term)
     };
     let before = all[..number].iter().filter(is_alike).count();
     let nth = (all.iter().filter(is_alike).count() > 1).then_some(before as u32 + 1);

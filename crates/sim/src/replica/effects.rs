@@ -11,6 +11,7 @@ use crate::payloads::Payloads;
 use crate::process::Effect;
 use crate::replica::Replica;
 use crate::words::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
+use std::sync::atomic::Ordering;
 use std::{fmt, iter};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
@@ -315,6 +316,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// What the clock of this node shows, in nanoseconds. Clocks of different nodes may start at different values.
     #[must_use]
     pub fn clock(&self) -> Nanos {
+        self.environment.clock_read.store(true, Ordering::Relaxed);
         self.environment.processes[self.node.slot()].clock.shows(self.environment.now)
     }
 

@@ -75,6 +75,15 @@ pub trait System: Sized {
         false
     }
 
+    /// Checks that `explore` can be trusted with this configuration.
+    ///
+    /// # Errors
+    ///
+    /// If a node depends on more than its own state, its events and its clock, such as on [`Effects::step`].
+    fn explorable(&self) -> Result<(), Unsupported> {
+        Ok(())
+    }
+
     /// What verdicts and capsules call this system, if that is not the name that scenarios use: the command that starts a
     /// program, for example.
     fn title(&self) -> Option<String> {
@@ -141,7 +150,8 @@ pub trait Replica: Observe + Sized {
         None
     }
 
-    /// A fingerprint of a message, for a system that has one of its replicas.
+    /// A fingerprint of the whole content of a message. Without one, two messages count as equal only if the
+    /// same step sent them.
     fn fingerprint_of(message: &Self::Message) -> Option<u64> {
         let _ = message;
         None

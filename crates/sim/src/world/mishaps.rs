@@ -136,15 +136,20 @@ impl<S: System> World<S> {
     /// Lets the election timer of a node fire now. A leader and a node that is down have none. A node that counts ticks
     /// gets the event, too, because it measures its election timeout by itself.
     pub(crate) fn time_out(&mut self, node: NodeId) {
-        let now = self.environment.now;
-        let leads = self.environment.looks[node.slot()].role == Role::Leader;
-        let process = &mut self.environment.processes[node.slot()];
-        let [election, interval] = &mut process.timers;
-        let counts = interval.is_set() || process.numbered.iter().any(TimerState::is_set);
-        if election.is_set() || counts && !leads {
-            election.deadline = now;
+        if self.can_time_out(node) {
+            let now = self.environment.now;
+            self.environment.processes[node.slot()].timer(Alarm::ELECTION).deadline = now;
             self.receive(node, Input::Timer(Alarm::ELECTION, now));
         }
+    }
+
+    /// Returns true if [`World::time_out`] has an effect on this node.
+    pub(crate) fn can_time_out(&self, node: NodeId) -> bool {
+        let leads = self.environment.looks[node.slot()].role == Role::Leader;
+        let process = &self.environment.processes[node.slot()];
+        let [election, interval] = &process.timers;
+        let counts = interval.is_set() || process.numbered.iter().any(TimerState::is_set);
+        election.is_set() || counts && !leads
     }
 
     /// Lets the interval timer of a node fire now, if it is set.

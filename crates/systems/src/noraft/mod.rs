@@ -16,6 +16,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_sim::effects::Effects;
+use whitewater_sim::explore::fingerprint;
 use whitewater_sim::plan::{MEMBERS, SystemConfig};
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::words::{HardState, NotLeader, Snapshot, Timer};
@@ -169,6 +170,17 @@ impl Replica for Server {
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
         self.compact(1, effects);
+    }
+
+    /// noraft shows the state of its role only through `Debug`. Its metrics affect nothing, and count every
+    /// duplicate.
+    fn fingerprint(&self) -> Option<u64> {
+        Some(fingerprint(&format!("{self:?}").replacen(&format!("{:?}", self.node.metrics()), "", 1)))
+    }
+
+    fn fingerprint_of(Wire { message, commands, snapshot }: &Wire) -> Option<u64> {
+        let snapshot = snapshot.map(|snapshot| (snapshot.last_index, snapshot.last_term, snapshot.state));
+        Some(fingerprint(&(message, commands, snapshot)))
     }
 
     fn describe(wire: &Wire) -> MessageInfo {

@@ -23,6 +23,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
 use whitewater_sim::effects::Effects;
+use whitewater_sim::explore::fingerprint;
 use whitewater_sim::plan::{MEMBERS, PROGRAM, SystemConfig};
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::Simulation;
@@ -179,6 +180,8 @@ struct Server {
 struct Packet {
     info: MessageInfo,
     message: Option<Box<RawValue>>,
+    /// Whether it may contain the name of a snapshot. Such names can differ from run to run.
+    may_name_state: bool,
 }
 
 impl Replica for Server {
@@ -208,6 +211,10 @@ impl Replica for Server {
 
     fn describe(message: &Packet) -> MessageInfo {
         message.info
+    }
+
+    fn fingerprint_of(packet: &Packet) -> Option<u64> {
+        (!packet.may_name_state).then(|| fingerprint(&packet.message.as_deref().map(RawValue::get)))
     }
 
     fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {
@@ -276,7 +283,11 @@ impl Server {
                     ));
                 }
                 effects.send_with(to, &info, |room| {
-                    *room = Packet { info, message: Some(sent.message.to_owned()) };
+                    *room = Packet {
+                        info,
+                        message: Some(sent.message.to_owned()),
+                        may_name_state: !states.is_empty(),
+                    };
                 });
             }
             Effect::SetElectionTimer => effects.set_election_timer(),

@@ -49,6 +49,7 @@ use whitewater_sim::words::{HardState, NotLeader, Timer, Transferred};
 #[derive(Clone, Copy, Debug)]
 pub struct Whitewater {
     rules: Rules<Command>,
+    has_custom_rules: bool,
     driver: Driver,
     options: Options,
 }
@@ -57,7 +58,7 @@ impl Whitewater {
     /// The same system with another table of rules.
     #[must_use]
     pub fn with_rules(self, rules: Rules<Command>) -> Self {
-        Self { rules, ..self }
+        Self { rules, has_custom_rules: true, ..self }
     }
 }
 
@@ -69,11 +70,17 @@ impl System for Whitewater {
 
     fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
         let (rules, driver) = bugs::planted(choice.bugs())?;
-        Ok(Self { rules, driver, options: Options::read(choice)? })
+        Ok(Self { rules, has_custom_rules: false, driver, options: Options::read(choice)? })
     }
 
     fn treats_nodes_alike(&self) -> bool {
-        true
+        !self.has_custom_rules
+    }
+
+    fn explorable(&self) -> Result<(), Unsupported> {
+        let why = "depend on step numbers, which explore does not model; remove them";
+        let refusal = |_| Err(Unsupported(format!("{HONEST_AFTER} and {HONEST_IN} {why}")));
+        self.options.limits.map_or(Ok(()), refusal)
     }
 
     fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
@@ -112,7 +119,8 @@ impl System for Whitewater {
         };
         let mut desk = DriverState::new(driver, boot.heartbeat, *options);
         desk.recovered(boot.snapshot.last_index, &log, effects);
-        let (features, now) = (options.features(&boot), effects.clock());
+        let (features, now) =
+            (options.features(&boot), if options.need_time() { effects.clock() } else { 0 });
         let truth = options.limits.map(|limits| {
             let paper = Node::start_with(
                 features,
@@ -141,6 +149,7 @@ impl System for Whitewater {
             read_index: options.read_index,
             leads_unheard: options.leads_unheard(&boot),
             wanted: None,
+            has_custom_rules: self.has_custom_rules,
             truth,
         }
     }
@@ -192,6 +201,8 @@ pub struct Server {
     leads_unheard: Option<Nanos>,
     /// The members that an administrator waits for.
     wanted: Option<Membership>,
+    /// Whether the rules come from [`Whitewater::with_rules`], and so may read any state in any role.
+    has_custom_rules: bool,
     /// Finds the steps that a planted mistake changes, if the scenario asks for them.
     truth: Option<Box<Truth>>,
 }
@@ -261,8 +272,9 @@ impl Replica for Server {
     }
 
     fn fingerprint(&self) -> Option<u64> {
-        let Self { node, desk, taken, wanted, .. } = self;
-        Some(fingerprint(&(node, &desk.notes, desk.late, desk.unsynced, taken, wanted)))
+        let Self { node, desk, taken, wanted, needs_time, .. } = self;
+        let stale = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
+        Some(fingerprint(&(node, &desk.notes, desk.late, desk.unsynced, taken, wanted, needs_time, stale)))
     }
 
     fn fingerprint_of(message: &Wire) -> Option<u64> {
