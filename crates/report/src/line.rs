@@ -5,7 +5,6 @@ use crate::subject::Subject;
 use crate::words::{counted, grouped};
 use whitewater_campaign::summary::{Standing, Summary};
 use whitewater_check::markers::Marker;
-use whitewater_sim::expectations::SETTLES_IF_IT_CAN;
 use whitewater_sim::plan::Expect;
 
 /// The widths of the columns that depend on the requested scenarios.
@@ -101,7 +100,8 @@ fn remark(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
             Some((Style::Notice, format!("{done} of {wanted} done")))
         }
         Standing::Held if summary.totals.impossible > 0 => {
-            let excuse = excuse(summary).unwrap_or("Raft promised no progress");
+            let excuse =
+                summary.only.as_ref().and_then(|verdict| verdict.excuse()).unwrap_or("liveness excused");
             Some((Style::Notice, of_runs(summary.totals.impossible, excuse)))
         }
         Standing::Held if summary.wanted < subject.seeds.count() => {
@@ -110,13 +110,6 @@ fn remark(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
         Standing::Held => expected_violation(subject).map(|text| (Style::Good, text)),
         Standing::Refused => None,
     }
-}
-
-/// The reason why the cluster did not have to settle, if there was only one run.
-fn excuse(summary: &Summary) -> Option<&str> {
-    let verdict = summary.only.as_ref()?;
-    let excused = verdict.expected.iter().find(|expected| expected.what == SETTLES_IF_IT_CAN)?;
-    Some(&excused.measured)
 }
 
 fn expected_violation(subject: &Subject) -> Option<String> {
