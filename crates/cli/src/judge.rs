@@ -63,7 +63,7 @@ fn try_judge(judge: &Judge, common: &Common) -> Result<Exit, Exit> {
         Format::Ndjson => output.text(&report.line(exit.code())),
     }
     if exit == Exit::NothingRan {
-        say("note: the file has no completed operation, so nothing was judged");
+        say("note: the file has no operation that could have had an effect, so nothing was judged");
     }
     output.finish()?;
     Ok(exit)

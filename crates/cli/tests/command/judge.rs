@@ -67,8 +67,7 @@ fn honest_runs_are_linearizable_in_every_form() {
         passed += usize::from(observes);
         for file in files {
             let output = whitewater(&["judge", text(&file)]);
-            let expected = Some(if lines.contains(r#""result":""#) { 0 } else { 4 });
-            assert_eq!(output.status.code(), expected, "seed {seed}: {}{}", stdout(&output), stderr(&output));
+            assert_eq!(output.status.code(), Some(0), "seed {seed}: {}{}", stdout(&output), stderr(&output));
             assert_eq!(stdout(&output).contains("note:"), !observes, "{}", stdout(&output));
         }
     }

@@ -151,10 +151,10 @@ impl Brought {
         Ok(history)
     }
 
-    /// Returns true if there is nothing to judge: no operation completed.
+    /// Returns true if there is nothing to judge.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.requests.iter().all(|request| request.completed.is_none())
+        self.requests.is_empty()
     }
 
     /// The first write, if all writes have pairs that were read as plain values but may be `[key value]`.
