@@ -68,7 +68,8 @@ pub(crate) fn fuzz(
     if let (Some(begun), false) = (&begun, common.quiet) {
         say(format_args!("resuming after {}", counted(sum(&begun.summaries).runs, "run")));
     }
-    let live = Live::begin(&rows, fuzz.runs.results.format, &mut output);
+    let live =
+        Live::begin(rows.iter().map(|row| &row.subject).collect(), fuzz.runs.results.format, &mut output);
     let (records, failures) = files.records();
     let campaign = Hunt::resume(jobs.clone(), how, records, begun.unwrap_or_default());
     let deadline = fuzz.limit.map(|limit| Instant::now() + limit);

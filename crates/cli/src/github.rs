@@ -1,40 +1,17 @@
 //! Support for GitHub Actions, which reads annotations from standard output and a job summary from a file.
-//!
-//! The environment is read once, when the process starts. Tests pass their own values.
 
+use crate::args::Github;
 use crate::choices::Color;
 use crate::exit::Exit;
 use crate::folder::plain;
 use crate::output::{Output, verdict_on};
-use std::env;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use whitewater_report::result::TestReport;
 use whitewater_report::{github, markdown};
 
-/// The settings of GitHub Actions. All are empty outside GitHub Actions.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Github {
-    /// Whether annotations are read.
-    annotations: bool,
-    /// The root folder of the repository.
-    workspace: Option<PathBuf>,
-    /// The file for the job summary.
-    summary: Option<PathBuf>,
-}
-
 impl Github {
-    /// Reads the settings from the environment.
-    pub(crate) fn of_process() -> Self {
-        let set = |name| env::var_os(name).filter(|value| !value.is_empty());
-        Self {
-            annotations: set("GITHUB_ACTIONS").is_some_and(|value| value == "true"),
-            workspace: set("GITHUB_WORKSPACE").map(PathBuf::from),
-            summary: set("GITHUB_STEP_SUMMARY").map(PathBuf::from),
-        }
-    }
-
     /// The output of `--format github`: the annotations and the result.
     pub(crate) fn document(&self, report: &TestReport) -> String {
         self.annotations(report) + &github::result_notice(report)

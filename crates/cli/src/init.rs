@@ -2,11 +2,11 @@
 //!
 //! The templates are in `init/`. The crate `whitewater` builds and tests them.
 
+use crate::args::Init;
 use crate::choices::Color;
 use crate::exit::Exit;
 use crate::output::Output;
 use crate::say;
-use clap::{Args, ValueHint};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -26,19 +26,6 @@ const FILES: [(&str, &str); 6] = [
     ("src/raft.rs", include_str!("init/raft.rs")),
     ("scenarios/first.json", include_str!("init/first.json")),
 ];
-
-#[derive(Debug, Args)]
-pub(crate) struct Init {
-    /// The name of the crate, of its folder and of the system: a to z, 0 to 9 and dashes, beginning with a letter
-    #[arg(value_parser = crate_name, value_hint = ValueHint::Other)]
-    name: String,
-    /// Use Whitewater from this Git repository
-    #[arg(long, value_name = "URL", value_hint = ValueHint::Url, conflicts_with = "path")]
-    git: Option<String>,
-    /// Use Whitewater from this folder, a checkout of its repository
-    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
-    path: Option<PathBuf>,
-}
 
 /// Writes the crate, and prints the next commands.
 pub(crate) fn init(init: &Init) -> Exit {
@@ -111,18 +98,4 @@ fn create(name: &str, source: &str) -> Result<(), (String, Exit)> {
         let remedy = "run the command in a folder in which you can create files";
         (format!("the folder {name} could not be created: {error}; {remedy}"), Exit::Output)
     })
-}
-
-/// Checks the name for a new crate.
-fn crate_name(text: &str) -> Result<String, String> {
-    let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    if !text.starts_with(|first: char| first.is_ascii_lowercase()) || !text.bytes().all(plain) {
-        return Err("use a to z, 0 to 9 and dashes, beginning with a letter, such as my-raft".to_owned());
-    }
-    let owner = match text {
-        "build" | "deps" | "examples" | "incremental" => "Cargo uses this name for a folder",
-        _ if text.starts_with("whitewater") => "the crates of Whitewater have such names",
-        _ => return Ok(text.to_owned()),
-    };
-    Err(format!("{owner}; choose another one, such as my-raft"))
 }

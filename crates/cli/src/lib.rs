@@ -91,9 +91,8 @@ mod why;
 mod write;
 mod zoo;
 
-use crate::args::{Args, Command};
+use crate::args::{Args, Command, Github};
 use crate::exit::Exit;
-use crate::github::Github;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 use std::ffi::OsString;

@@ -1,9 +1,8 @@
 //! Prints the results of `run`: each scenario as soon as it and all scenarios before it have ended.
 
-use crate::args::{Common, Run};
+use crate::args::{Common, Github, Run};
 use crate::choices::{RunFormat, Trace};
 use crate::exit::Exit;
-use crate::github::Github;
 use crate::output::Output;
 use crate::rows::Row;
 use whitewater_campaign::summary::Summary;

@@ -4,7 +4,6 @@ use crate::args::Common;
 use crate::choices::RunFormat;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::rows::Row;
 use std::time::Instant;
 use whitewater_campaign::group::Group;
 use whitewater_report::administered::administered;
@@ -15,6 +14,7 @@ use whitewater_report::line::Columns;
 use whitewater_report::page::Page;
 use whitewater_report::record::Record;
 use whitewater_report::result::TestReport;
+use whitewater_report::subject::Subject;
 use whitewater_report::totals::{seen, sum};
 use whitewater_report::{campaign, junit};
 
@@ -81,23 +81,23 @@ impl Told<'_> {
 
 /// Writes lines of JSON while a campaign runs, if that is the requested format.
 pub(crate) struct Live<'a> {
-    rows: &'a [Row<'a>],
+    subjects: Vec<&'a Subject>,
     output: Option<&'a mut Output>,
 }
 
 impl<'a> Live<'a> {
     /// Writes the line about what will run.
-    pub(crate) fn begin(rows: &'a [Row<'a>], format: RunFormat, output: &'a mut Output) -> Self {
+    pub(crate) fn begin(subjects: Vec<&'a Subject>, format: RunFormat, output: &'a mut Output) -> Self {
         let mut output = Some(output).filter(|_| format == RunFormat::Ndjson);
-        let begin = || campaign::begin_line(rows.iter().map(|row| &row.subject));
+        let begin = || campaign::begin_line(subjects.iter().copied());
         output.iter_mut().for_each(|output| output.text(&begin()));
-        Self { rows, output }
+        Self { subjects, output }
     }
 
     /// Writes the line about a failure.
     pub(crate) fn failed(&mut self, failure: &Group) {
-        let row = self.rows.iter().find(|row| row.subject.file == failure.scenario);
-        if let (Some(output), Some(Row { subject, .. })) = (&mut self.output, row) {
+        let subject = self.subjects.iter().find(|subject| subject.file == failure.scenario);
+        if let (Some(output), Some(subject)) = (&mut self.output, subject) {
             let Group { seed, property, step, .. } = *failure;
             let capsule = failure.capsule.as_deref();
             output.text(&campaign::failed_line(Failed { subject, seed, property, step, capsule }));

@@ -3,8 +3,6 @@
 //! The environment moves envelopes and knows only a brief of each message. The message itself is stored here, under the
 //! slot of its envelope, in memory that is reused.
 
-use crate::environment::flight::Sent;
-
 /// The messages of one system that are on their way.
 #[derive(Debug, Default)]
 pub(crate) struct Payloads<M> {
@@ -66,6 +64,13 @@ impl<M: Clone + Default> Payloads<M> {
     fn grow(&mut self, slot: u32) {
         self.messages.resize_with(slot as usize + 1, || None);
     }
+}
+
+/// The slots of a message that was sent: the slot of its envelope, and that of its second copy, if there is one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Sent {
+    pub slot: u32,
+    pub copy: Option<u32>,
 }
 
 #[cfg(test)]

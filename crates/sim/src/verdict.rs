@@ -6,7 +6,6 @@ use crate::family::Family;
 use crate::measure::{Histogram, Measure};
 use crate::story::Story;
 use crate::trace::Record;
-use crate::world::expectations::SETTLES_IF_IT_CAN;
 use whitewater_check::finding::{Early, Finding};
 use whitewater_check::history::History;
 use whitewater_check::markers::Markers;
@@ -173,3 +172,7 @@ impl Verdict {
 
 /// How the text of an expected violation begins.
 pub(crate) const VIOLATES: &str = "violates ";
+
+/// The liveness expectation if Raft does not promise that this cluster settles. It counts as met, and the measured text
+/// gives the reason.
+pub const SETTLES_IF_IT_CAN: &str = "settles as far as Raft promises it";

@@ -3,6 +3,7 @@
 //! A failure often needs much less than the run in which it was found, and a run of a small cluster is cheap. So this
 //! comes first, before the recorded run is taken apart, and again whenever the best plan is still long.
 
+use crate::shrink::LONG;
 use crate::shrink::judge::{Sighting, luck};
 use crate::shrink::luckless::{calm, quiet, time_of};
 use crate::shrink::search::{Dice, fresh, near, one_node};
@@ -14,9 +15,6 @@ use whitewater_check::observe::Kind;
 use whitewater_sim::chance::{Key, Purpose};
 use whitewater_sim::plan::{Act, Ask, CrashLeaves, Due, Interference, MessagePick, Plan, TimelineAct};
 use whitewater_sim::story::Story;
-
-/// If the best plan costs more than this, in steps, new plans are made up.
-pub(super) const LONG: u64 = 90;
 
 /// If the best plan costs more than this, in steps, any causal trail is accepted.
 const FAR: u64 = 300;

@@ -41,6 +41,9 @@ const MS: Nanos = 1_000_000;
 /// election (§5.6).
 const SHORT: Nanos = 10;
 
+/// If the best plan costs more than this, in steps, new plans are made up.
+const LONG: u64 = 90;
+
 /// A failing run that is to be made smaller.
 #[derive(Clone, Debug)]
 pub struct Case {

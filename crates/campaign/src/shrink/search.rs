@@ -4,7 +4,7 @@
 //! more expensive plan may replace it too, because a cheaper one may be close to it. Every random draw has a key, so
 //! the search is the same every time.
 
-use crate::shrink::invent::LONG;
+use crate::shrink::LONG;
 use crate::shrink::judge::luck;
 use crate::shrink::luckless::{calm, time_of};
 use crate::shrink::{Candidate, MS, Shrinker};

@@ -1,22 +1,24 @@
 //! The command line: one type for each command, with its help texts. The work of each command is in its own module.
 
 mod explore;
+mod github;
 mod groups;
+mod init;
 mod runs;
 mod share;
 mod tools;
 mod values;
 
 pub(crate) use explore::Explore;
+pub(crate) use github::Github;
 pub(crate) use groups::{Changes, OneRun, Runs};
+pub(crate) use init::Init;
 pub(crate) use runs::{BUDGET, Export, ExportForm, Fuzz, Merge, Replay, Report, Run, Shrink, Why};
 pub(crate) use tools::{CAMPAIGNS, Check, Completions, Judge, List, New, STORIES, Schema, Zoo};
 
 pub(crate) use values::Seeds;
 
 use crate::choices::{Color, ProgressForm};
-use crate::github::Github;
-use crate::init::Init;
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueHint};
 use std::ffi::OsString;
 use std::path::Path;

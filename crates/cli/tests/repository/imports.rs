@@ -1,4 +1,4 @@
-//! Imports run one way: between crates, and between the top modules of a crate. So there is an order to read them in.
+//! Imports run one way: between crates, and between the modules of each folder. A module may use the one that contains it.
 
 use crate::ROOT;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,35 +18,65 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// The text of a source file, or of all source files below a folder, without comments and unit tests.
-fn source(path: &Path) -> String {
-    if path.is_dir() {
-        return entries(path).iter().map(|path| source(path)).collect();
-    }
-    let text = fs::read_to_string(path).unwrap();
-    let code = text.split("#[cfg(test)]\nmod tests").next().unwrap();
-    code.lines().filter(|line| !line.trim_start().starts_with("//")).flat_map(|line| [line, "\n"]).collect()
-}
+/// The path of a module within its crate.
+type Module = Vec<String>;
 
-/// The top modules of a crate that this text names.
-fn named(text: &str) -> BTreeSet<String> {
-    let word = |rest: &str| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap().to_owned();
-    let groups = text.split("crate::{").skip(1).flat_map(|rest| rest.split('}').next().unwrap().split(','));
-    text.split("crate::").skip(1).map(word).chain(groups.map(|one| word(one.trim()))).collect()
-}
-
-/// The top modules of the crate in this folder, each with those that it uses.
-fn modules(folder: &Path) -> Uses {
-    let name = |path: &Path| path.file_stem().unwrap().to_str().unwrap().to_owned();
-    let mut uses = Uses::new();
-    for path in entries(&folder.join("src")) {
-        let name = name(&path);
-        if !["lib", "main"].contains(&name.as_str()) {
-            uses.entry(name).or_default().extend(named(&source(&path)));
+/// The source of every module in a folder, without comments and unit tests.
+fn sources(path: &Path, module: &[String], all: &mut BTreeMap<Module, String>) {
+    for path in entries(path) {
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        let inner = [module, &[name.to_owned()]].concat();
+        if path.is_dir() {
+            sources(&path, &inner, all);
+        } else if path.extension().is_some_and(|end| end == "rs") && !["tests", "main"].contains(&name) {
+            let text = fs::read_to_string(&path).unwrap();
+            let lines = text.split("#[cfg(test)]\nmod tests {").next().unwrap().lines();
+            // Attributes of derive macros name functions in strings.
+            let code =
+                lines.filter(|line| !["//", "#["].iter().any(|start| line.trim_start().starts_with(start)));
+            all.insert(
+                if ["mod", "lib"].contains(&name) { module.to_vec() } else { inner },
+                code.collect::<Vec<_>>().join(" "),
+            );
         }
     }
-    for (name, used) in &mut uses {
-        used.remove(name);
+}
+
+/// The paths within the crate that the source of a module names.
+fn named(module: &[String], text: &str) -> Vec<Module> {
+    let path = |text: &str| {
+        text.trim().split(|c: char| !c.is_alphanumeric() && !"_:".contains(c)).next().unwrap().to_owned()
+    };
+    let mut paths = Vec::new();
+    let starts = text.match_indices("crate::").chain(text.match_indices("super::"));
+    for (start, _) in starts.filter(|(start, _)| !text[..*start].ends_with(':')) {
+        let head = path(&text[start..]);
+        let group =
+            text[start + head.len()..].strip_prefix('{').map_or("", |rest| rest.split(';').next().unwrap());
+        for tail in group.split(',') {
+            let mut full = module.to_vec();
+            for part in (head.clone() + &path(tail)).split("::") {
+                match part {
+                    "crate" => full.clear(),
+                    "super" => _ = full.pop(),
+                    _ => full.push(part.to_owned()),
+                }
+            }
+            paths.push(full);
+        }
+    }
+    paths
+}
+
+/// For each module, the modules of the same folder that it or its submodules use.
+fn siblings_used(sources: &BTreeMap<Module, String>) -> Uses {
+    let mut uses = Uses::new();
+    for (module, text) in sources {
+        for path in named(module, text) {
+            if let Some(level) = module.iter().zip(&path).position(|(a, b)| a != b) {
+                uses.entry(module[..=level].join("::")).or_default().insert(path[..=level].join("::"));
+            }
+        }
     }
     uses
 }
@@ -64,15 +94,16 @@ fn circles(mut uses: Uses) -> Uses {
 }
 
 #[test]
-fn no_top_modules_of_a_crate_import_each_other_in_a_circle() {
+fn no_modules_of_a_folder_import_each_other_in_a_circle() {
     let crates = entries(&Path::new(ROOT).join("crates")).into_iter().filter(|path| path.is_dir());
     let mut seen = 0;
     for folder in crates {
-        let modules = modules(&folder);
+        let mut modules = BTreeMap::new();
+        sources(&folder.join("src"), &[], &mut modules);
         seen += modules.len();
-        assert_eq!(circles(modules), Uses::new(), "{}", folder.display());
+        assert_eq!(circles(siblings_used(&modules)), Uses::new(), "{}", folder.display());
     }
-    assert!(seen > 100, "only {seen} modules were read");
+    assert!(seen > 300, "only {seen} modules were read");
 }
 
 #[test]
@@ -98,8 +129,16 @@ fn a_circle_is_found_with_what_leads_into_it() {
     assert_eq!(circles(uses(&[("a", &["b"]), ("b", &["c", "std"]), ("c", &[])])), Uses::new());
     let circle = uses(&[("a", &["b"]), ("b", &["c"]), ("c", &["b"])]);
     assert_eq!(circles(circle.clone()), circle);
-    assert_eq!(
-        named("use crate::a::B; use crate::{c::D, e};"),
-        ["", "a", "c", "e"].map(str::to_owned).into()
-    );
+}
+
+#[test]
+fn a_circle_between_nested_modules_is_found() {
+    let has_circle = |back: &str| {
+        let files = [("a/b/x", "use super::super::c::C;"), ("a/c", back)];
+        let sources =
+            files.map(|(path, text)| (path.split('/').map(str::to_owned).collect(), text.to_owned()));
+        !circles(siblings_used(&sources.into())).is_empty()
+    };
+    assert!(["use crate::a::b::y::Y;", "use crate::a::{d, b};", "super::b::f()"].into_iter().all(has_circle));
+    assert!(!["use crate::a::A;", "use crate::b::B;"].into_iter().any(has_circle));
 }

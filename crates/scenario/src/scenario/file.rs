@@ -316,3 +316,6 @@ fn waits() -> bool {
 fn weight() -> u64 {
     1
 }
+
+/// The most keys that clients may use.
+pub(crate) const MOST_KEYS: u64 = 65_536;

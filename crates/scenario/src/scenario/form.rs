@@ -8,9 +8,9 @@
 use crate::predicate::near::nearest;
 use crate::scenario::file::File;
 use crate::scenario::mended::{Mended, moved};
-use crate::scenario::parse::{MOST, Problem, bare};
 use crate::scenario::patch::Patched;
 use crate::scenario::path::Step;
+use crate::scenario::problem::{MOST, PAIR, Problem, bare};
 use crate::scenario::tree::{DEEPEST, Inner, Member, Node, Spot};
 use serde_path_to_error::Segment;
 use std::ops::Range;
@@ -18,9 +18,6 @@ use std::ops::Range;
 /// How often a text is read at most. One mistake may take several readings, because values around it have to be taken
 /// out, too. Few files need this many.
 const READINGS: usize = 4 * MOST;
-
-/// The message about a wrong pair of values.
-pub(crate) const PAIR: &str = "expected two values: the lower end and the upper end";
 
 /// The message about an object that must have exactly one field.
 const SINGLE: &str = "expected an object with a single field";

@@ -44,6 +44,7 @@ mod parse;
 mod patch;
 mod path;
 mod probability;
+mod problem;
 mod rate;
 mod resolve;
 mod resolved;

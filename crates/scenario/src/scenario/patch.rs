@@ -1,6 +1,6 @@
 //! A file with settings put into it. It still knows where every byte came from.
 
-use crate::scenario::parse::Problem;
+use crate::scenario::problem::Problem;
 use crate::scenario::set::{Goes, Segment, Setting};
 use crate::scenario::tree::{Inner, Node};
 use std::ops::Range;

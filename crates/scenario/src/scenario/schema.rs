@@ -6,11 +6,10 @@
 
 use crate::duration::Time;
 use crate::measure::Measure;
-use crate::scenario::check::MOST_KEYS;
 use crate::scenario::condition::{Condition, marker_names};
 use crate::scenario::draw::Draw;
 use crate::scenario::expect::Amount;
-use crate::scenario::file::File;
+use crate::scenario::file::{File, MOST_KEYS};
 use crate::scenario::message::{Kind, MessageKind};
 use crate::scenario::names::{MeasureName, PropertyName};
 use crate::scenario::probability::Probability;

@@ -7,8 +7,8 @@
 
 use crate::predicate::lexer::{Kind, Lexer, Mistake, Token};
 use crate::scenario::diagnostic::{Diagnostic, Source};
-use crate::scenario::parse::{bare, offset};
 use crate::scenario::path::Step;
+use crate::scenario::problem::{bare, offset};
 use serde::de::IgnoredAny;
 use std::ops::Range;
 

@@ -7,6 +7,7 @@
 use crate::environment::Environment;
 use crate::intercept::Judgement;
 use crate::network::Fate;
+use crate::payloads::Sent;
 use crate::plan::MessagePick;
 use crate::queue::event::Scheduled;
 use crate::trace::{Detail, UNTOLD, What};
@@ -33,13 +34,6 @@ pub(crate) struct Envelope {
     pub sent_in: u32,
     /// Whether this is the second copy of a duplicated message.
     pub copy: bool,
-}
-
-/// The slots of a message that was sent: the slot of its envelope, and that of its second copy, if there is one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sent {
-    pub slot: u32,
-    pub copy: Option<u32>,
 }
 
 /// What happens to a message that is sent.

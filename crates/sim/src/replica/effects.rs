@@ -6,8 +6,8 @@
 
 use crate::environment::Environment;
 use crate::environment::MOST_ENTRIES;
-use crate::environment::flight::Sent;
 use crate::payloads::Payloads;
+use crate::payloads::Sent;
 use crate::process::Effect;
 use crate::replica::Replica;
 use crate::words::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, Transferred};

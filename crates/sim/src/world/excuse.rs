@@ -5,17 +5,10 @@
 use crate::replica::System;
 use crate::text::{names, nodes_of};
 use crate::world::World;
+use crate::world::nemesis::Wipe;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Observe;
-use whitewater_check::types::{Index, Nanos, NodeId, Term};
-
-/// What a wipe destroyed.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Wipe {
-    pub node: NodeId,
-    pub term: Term,
-    pub last_index: Index,
-}
+use whitewater_check::types::{Nanos, NodeId, Term};
 
 /// When each node last handled a message from each other node. Recorded only while a cluster settles under
 /// standing faults.

@@ -1,6 +1,7 @@
 //! Measures each expectation at the end of a run.
 
 pub use crate::text::span;
+pub use crate::verdict::SETTLES_IF_IT_CAN;
 
 use crate::measure::{Histogram, Measure, Unit};
 use crate::plan::{Bound, Expect};
@@ -145,10 +146,6 @@ pub fn amount(measure: Measure, value: u64) -> String {
 
 /// The text of the expectation that a cluster settles.
 pub const SETTLES: &str = "settles once faults have ended";
-
-/// The same expectation if Raft does not promise that this cluster settles. It counts as met, and the measured text
-/// gives the reason.
-pub const SETTLES_IF_IT_CAN: &str = "settles as far as Raft promises it";
 
 /// The text of the expectation that the linearizability search reaches a result. A run that misses it is undecided.
 pub const JUDGE_DECIDES: &str = "the judge comes to an end";

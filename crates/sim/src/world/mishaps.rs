@@ -12,7 +12,7 @@ use crate::replica::System;
 use crate::trace::{Detail, DiskState, What};
 use crate::words::{Alarm, Leases};
 use crate::world::World;
-use crate::world::excuse::Wipe;
+use crate::world::nemesis::Wipe;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};

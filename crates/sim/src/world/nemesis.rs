@@ -10,9 +10,9 @@ use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::excuse::Wipe;
 use crate::world::faults::Sequel;
 use whitewater_check::types::Nanos;
+use whitewater_check::types::{Index, NodeId, Term};
 
 /// The addresses of the draws for one strike, combined with its number. The nodes are drawn with a key of their own.
 const WHEN: u64 = 0;
@@ -166,6 +166,14 @@ fn weighted(weights: &[u32], draw: u64) -> Option<usize> {
         left = left.saturating_sub(u64::from(weight));
         here
     })
+}
+
+/// What a wipe destroyed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Wipe {
+    pub node: NodeId,
+    pub term: Term,
+    pub last_index: Index,
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Acts on the traffic between nodes, for which roles or chance decide who is meant.
 
 use crate::chance::Key;
-use crate::environment::flight::{Envelope, Sent};
+use crate::environment::flight::Envelope;
 use crate::network::grouped;
+use crate::payloads::Sent;
 use crate::plan::{Act, Interference, MessagePick, Messages, Nth, Target, Traffic};
 use crate::replica::System;
 use crate::trace::{Shape, What};

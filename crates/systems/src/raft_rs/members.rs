@@ -8,7 +8,6 @@ use crate::raft_rs::Server;
 use crate::raft_rs::translate::{ours, theirs};
 use raft::eraftpb::{
     ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState, Entry as TheirEntry,
-    EntryType,
 };
 use raft::{INVALID_ID, StateRole};
 use whitewater_check::membership::Membership;
@@ -74,11 +73,6 @@ impl Server {
             raft.become_follower(raft.term, INVALID_ID);
         }
     }
-}
-
-/// Returns true if an entry changes the members.
-pub(super) fn is_change(entry: &TheirEntry) -> bool {
-    entry.get_entry_type() != EntryType::EntryNormal
 }
 
 /// The members after an entry that changes them. An entry without a context leaves the joint configuration.

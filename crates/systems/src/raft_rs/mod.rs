@@ -27,10 +27,10 @@ mod messages;
 mod store;
 mod translate;
 
-use crate::raft_rs::members::{is_change, members_after, shown};
+use crate::raft_rs::members::{members_after, shown};
 use crate::raft_rs::messages::send;
 use crate::raft_rs::store::{Store, received};
-use crate::raft_rs::translate::{command, confirmed, data, ours, theirs};
+use crate::raft_rs::translate::{command, confirmed, data, is_change, ours, theirs};
 use raft::eraftpb::{Entry as TheirEntry, Message};
 use raft::{Config, ProgressState, RawNode, Ready, SnapshotStatus, StateRole};
 use std::fmt;

@@ -3,8 +3,8 @@
 //!
 //! Nothing in the store is durable. The adapter writes to the disk of the world, and then updates the store.
 
-use crate::raft_rs::members::{is_change, members_after, state_of};
-use crate::raft_rs::translate::{data, theirs};
+use crate::raft_rs::members::{members_after, state_of};
+use crate::raft_rs::translate::{data, is_change, theirs};
 use raft::eraftpb::{Entry as TheirEntry, EntryType, HardState as TheirHardState, Snapshot as TheirSnapshot};
 use raft::{GetEntriesContext, INVALID_ID, RaftState, Storage, StorageError};
 use whitewater_check::membership::Membership;

@@ -1,8 +1,7 @@
 //! Nodes and commands in the words of the crate, and back.
 
-use crate::raft_rs::members::is_change;
 use raft::ReadState;
-use raft::eraftpb::Entry;
+use raft::eraftpb::{Entry, EntryType};
 use whitewater_check::types::{Command, Index, NodeId};
 
 /// A read that a majority has confirmed: the index that must be applied first, and the command.
@@ -32,4 +31,9 @@ pub(super) fn theirs(node: NodeId) -> u64 {
 
 pub(super) fn ours(node: u64) -> Option<NodeId> {
     node.checked_sub(1).map(|slot| NodeId(slot as u8))
+}
+
+/// Returns true if an entry changes the members.
+pub(super) fn is_change(entry: &Entry) -> bool {
+    entry.get_entry_type() != EntryType::EntryNormal
 }

@@ -5,7 +5,7 @@
 
 use crate::whitewater::Server;
 use crate::whitewater::driver::{Driver, Notes};
-use crate::whitewater::members::{command_for, members_in, members_of, shown};
+use crate::whitewater::members::{command_for, members_in, members_of, set_of, shown};
 use crate::whitewater::options::Options;
 use crate::whitewater::wire;
 use std::slice;
@@ -335,5 +335,30 @@ impl Sink<Command> for Out<'_, '_> {
     fn transferred(&mut self, to: raft::NodeId, is_over: bool) {
         let outcome = if is_over { Transferred::Done } else { Transferred::GaveUp };
         self.effects.transferred(NodeId(to.0), outcome);
+    }
+}
+
+impl Server {
+    /// Passes an administrator's wish to the node, and remembers it until it is done.
+    pub(super) fn want_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
+        let (voters, learners) = (set_of(wanted.voters), set_of(wanted.learners));
+        let Self { node, desk, .. } = self;
+        if node.change_members(voters, learners, &mut Out { desk, effects }).is_err() {
+            return effects.change_refused();
+        }
+        self.wanted = Some(wanted);
+        self.tell_members(effects);
+    }
+
+    /// Reports a change that is done. Must be called after each step while one is wanted.
+    #[cold]
+    pub(super) fn tell_members(&mut self, effects: &mut Effects<'_, Self>) {
+        let leads = self.node.role() == raft::Role::Leader;
+        let done = self.node.settled_members().map(shown).filter(|members| Some(*members) == self.wanted);
+        // A leader that has committed its own removal leads no more.
+        if let Some(members) = done {
+            effects.members_changed(members);
+        }
+        self.wanted = self.wanted.filter(|_| leads && done.is_none());
     }
 }

@@ -1,38 +1,12 @@
 //! Changes of the members: the node's configurations as those of the world, and as commands in the log.
 
 use crate::whitewater::Server;
-use crate::whitewater::desk::Out;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Command;
 use whitewater_raft::members::{Members, NodeSet};
 use whitewater_raft::types as raft;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::words::StateName;
-
-impl Server {
-    /// Passes an administrator's wish to the node, and remembers it until it is done.
-    pub(super) fn want_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        let (voters, learners) = (set_of(wanted.voters), set_of(wanted.learners));
-        let Self { node, desk, .. } = self;
-        if node.change_members(voters, learners, &mut Out { desk, effects }).is_err() {
-            return effects.change_refused();
-        }
-        self.wanted = Some(wanted);
-        self.tell_members(effects);
-    }
-
-    /// Reports a change that is done. Must be called after each step while one is wanted.
-    #[cold]
-    pub(super) fn tell_members(&mut self, effects: &mut Effects<'_, Self>) {
-        let leads = self.node.role() == raft::Role::Leader;
-        let done = self.node.settled_members().map(shown).filter(|members| Some(*members) == self.wanted);
-        // A leader that has committed its own removal leads no more.
-        if let Some(members) = done {
-            effects.members_changed(members);
-        }
-        self.wanted = self.wanted.filter(|_| leads && done.is_none());
-    }
-}
 
 /// The node's configuration, as the world knows it.
 pub(super) fn shown(members: &Members) -> Membership {

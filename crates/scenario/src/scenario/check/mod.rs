@@ -4,6 +4,7 @@
 //!
 //! A file that passes has a plan for every seed.
 
+mod action;
 mod aims;
 mod clients;
 mod expect;
@@ -16,10 +17,10 @@ mod warn;
 use crate::duration::DAY;
 use crate::scenario::condition::Condition;
 use crate::scenario::diagnostic::Severity;
-use crate::scenario::file::{Clock, File, Link, SeedsMode};
+use crate::scenario::file::{Clock, File, Link, MOST_KEYS, SeedsMode};
 use crate::scenario::mended::Mended;
-use crate::scenario::parse::Problem;
 use crate::scenario::path::{Path, Step};
+use crate::scenario::problem::Problem;
 use crate::scenario::system::at_option;
 use crate::scenario::target::highest;
 use crate::scenario::tree::{Inner, Node};
@@ -27,9 +28,6 @@ use std::ops::Range;
 use whitewater_check::types::{Nanos, NodeId};
 
 pub(crate) const MILLISECOND: Nanos = 1_000_000;
-
-/// The most keys that clients may use.
-pub(crate) const MOST_KEYS: u64 = 65_536;
 
 /// The only version of the format.
 const VERSION: u64 = 1;

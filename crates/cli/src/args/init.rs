@@ -1,0 +1,31 @@
+//! The arguments of `init`.
+
+use clap::{Args, ValueHint};
+use std::path::PathBuf;
+
+#[derive(Debug, Args)]
+pub(crate) struct Init {
+    /// The name of the crate, of its folder and of the system: a to z, 0 to 9 and dashes, beginning with a letter
+    #[arg(value_parser = crate_name, value_hint = ValueHint::Other)]
+    pub(crate) name: String,
+    /// Use Whitewater from this Git repository
+    #[arg(long, value_name = "URL", value_hint = ValueHint::Url, conflicts_with = "path")]
+    pub(crate) git: Option<String>,
+    /// Use Whitewater from this folder, a checkout of its repository
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub(crate) path: Option<PathBuf>,
+}
+
+/// Checks the name for a new crate.
+fn crate_name(text: &str) -> Result<String, String> {
+    let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    if !text.starts_with(|first: char| first.is_ascii_lowercase()) || !text.bytes().all(plain) {
+        return Err("use a to z, 0 to 9 and dashes, beginning with a letter, such as my-raft".to_owned());
+    }
+    let owner = match text {
+        "build" | "deps" | "examples" | "incremental" => "Cargo uses this name for a folder",
+        _ if text.starts_with("whitewater") => "the crates of Whitewater have such names",
+        _ => return Ok(text.to_owned()),
+    };
+    Err(format!("{owner}; choose another one, such as my-raft"))
+}
