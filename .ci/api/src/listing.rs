@@ -1,0 +1,205 @@
+//! The output of `public-api`, in a form that stays the same when a private module moves.
+
+use public_api::{Builder, PublicItem};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+use std::path::Path;
+use std::{fmt, fs};
+
+/// Traits that depend on the compiler or that stable code cannot name.
+const IGNORED_TRAITS: [&str; 4] = ["Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"];
+
+/// How the line with the traits of a type begins.
+const TRAITS: &str = "implements ";
+
+/// Pairs of a public path and a declaration that belongs to it.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Listing(BTreeSet<(String, String)>);
+
+impl Listing {
+    pub(crate) fn from_rustdoc(json: &Path) -> Result<Self, Box<dyn Error>> {
+        let api = Builder::from_rustdoc_json(json).omit_blanket_impls(true).build()?;
+        let document: Value = serde_json::from_str(&fs::read_to_string(json)?)?;
+        let index = &document["index"];
+        let raw = |id: u32| &index[id.to_string()];
+        let name = json.file_stem().unwrap_or_default().to_string_lossy();
+        let mut children: BTreeMap<u32, Vec<&PublicItem>> = BTreeMap::new();
+        let mut open = Vec::new();
+        for item in api.items() {
+            match item.parent_id().filter(|parent| !is_namespace(raw(parent.0))) {
+                Some(parent) => children.entry(parent.0).or_default().push(item),
+                None => open.extend(public_path(&item.to_string(), &name).map(|path| (path, item))),
+            }
+        }
+        let mut lines = BTreeSet::new();
+        while let Some((path, item)) = open.pop() {
+            let described = raw(item.id().0);
+            let own =
+                declaration(&item.to_string(), described).into_iter().chain(closed_set(described, index));
+            lines.extend(own.map(|line| (path.clone(), line)));
+            // A trait fixes the signatures of its methods, but not its associated types.
+            let is_trait_impl = !described["inner"]["impl"]["trait"].is_null();
+            let members = children.get(&item.id().0).into_iter().flatten();
+            let members =
+                members.filter(|member| !is_trait_impl || raw(member.id().0)["inner"]["function"].is_null());
+            open.extend(members.map(|member| (path.clone(), *member)));
+        }
+        Ok(Self(lines))
+    }
+
+    /// Reads what `Display` writes.
+    pub(crate) fn parse(text: &str) -> Self {
+        let (mut lines, mut path) = (BTreeSet::new(), "");
+        for line in text.lines() {
+            match (line.starts_with(' '), line.trim().strip_prefix(TRAITS)) {
+                (false, _) => path = line,
+                (true, None) => _ = lines.insert((path.to_owned(), line.trim().to_owned())),
+                (true, Some(all)) => {
+                    lines.extend(all.split(' ').map(|one| (path.to_owned(), format!("{TRAITS}{one}"))))
+                }
+            }
+        }
+        Self(lines)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn missing_from<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a (String, String)> {
+        self.0.difference(&other.0)
+    }
+}
+
+impl fmt::Display for Listing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let lines: Vec<_> = self.0.iter().collect();
+        for item in lines.chunk_by(|a, b| a.0 == b.0) {
+            writeln!(f, "{}", item[0].0)?;
+            item.iter()
+                .filter(|(_, line)| !line.starts_with(TRAITS))
+                .try_for_each(|(_, line)| writeln!(f, "  {line}"))?;
+            let traits: Vec<&str> = item.iter().filter_map(|(_, line)| line.strip_prefix(TRAITS)).collect();
+            if !traits.is_empty() {
+                writeln!(f, "  {TRAITS}{}", traits.join(" "))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_namespace(item: &Value) -> bool {
+    !item["inner"]["module"].is_null() || !item["inner"]["use"].is_null()
+}
+
+fn is_in_path(c: char) -> bool {
+    c.is_alphanumeric() || c == '_' || c == ':'
+}
+
+/// The path that a declaration in a module declares.
+fn public_path(text: &str, crate_name: &str) -> Option<String> {
+    let path = text.split(|c| !is_in_path(c)).find(|word| word.starts_with(crate_name))?;
+    Some(path.trim_end_matches(':').to_owned())
+}
+
+/// Removes the modules from every path. Signatures name a type by the module that defines it, which may be private.
+fn without_modules(text: &str) -> String {
+    let shorten = |word: &str| {
+        let is_module = |part: &&str| part.ends_with("::") && part.starts_with(char::is_lowercase);
+        word.split_inclusive("::").filter(|part| !is_module(part)).collect::<String>()
+    };
+    text.split_inclusive(|c| !is_in_path(c)).map(shorten).collect()
+}
+
+/// The line for a declaration, unless nothing can depend on it.
+fn declaration(text: &str, item: &Value) -> Option<String> {
+    let (text, block) = (without_modules(text), &item["inner"]["impl"]);
+    if block.is_null() {
+        return Some(text);
+    }
+    // An inherent block matters only for its bounds.
+    let Some(path) = block["trait"]["path"].as_str() else { return text.contains(':').then_some(text) };
+    let name = path.rsplit("::").next().unwrap_or(path);
+    let is_plain = text.contains(&format!(" {name} for "))
+        && !text.contains([':', '&'])
+        && !block["for"]["resolved_path"].is_null();
+    let line = if is_plain { format!("{TRAITS}{name}") } else { text };
+    (block["is_negative"] != true && !IGNORED_TRAITS.contains(&name)).then_some(line)
+}
+
+/// The line with all members of an item to which none may be added.
+fn closed_set(item: &Value, index: &Value) -> Option<String> {
+    if item["attrs"].as_array()?.iter().any(|attribute| attribute == "non_exhaustive") {
+        return None;
+    }
+    let (kind, inner) = item["inner"].as_object()?.iter().next()?;
+    let shape = &inner["kind"][if kind == "struct" { "plain" } else { "struct" }];
+    let (what, ids) = match kind.as_str() {
+        "enum" if inner["has_stripped_variants"] == false => ("variants", &inner["variants"]),
+        "struct" if inner["kind"] == "unit" => return Some("is a unit struct".to_owned()),
+        "struct" | "variant" if shape["has_stripped_fields"] == false => ("fields", &shape["fields"]),
+        "trait" if inner["is_dyn_compatible"] == true => ("required items of dyn", &inner["items"]),
+        "trait" => ("required items", &inner["items"]),
+        _ => return None,
+    };
+    let has_default =
+        |member: &Value| member["function"]["has_body"] == true || !member["assoc_const"]["value"].is_null();
+    let members = ids.as_array()?.iter().map(|id| &index[id.to_string()]);
+    let mut names: Vec<&str> =
+        members.filter(|one| !has_default(&one["inner"])).filter_map(|one| one["name"].as_str()).collect();
+    // The order of variants decides their discriminants.
+    if kind != "enum" {
+        names.sort_unstable();
+    }
+    Some(format!("all {what} {} {{ {} }}", item["name"].as_str()?, names.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::process::Command;
+
+    const RELEASED: &str = "
+        pub mod a { #[derive(Clone)] pub enum Act { Crash, Cut { from: u8 } } pub fn f(act: Act) {} }
+        pub struct Plan { pub seed: u64 }
+        #[non_exhaustive] pub enum Open { One }
+        pub struct Opaque { hidden: u8 }
+        impl Opaque { pub fn get(&self) -> u32 { 0 } }
+        pub trait System { fn start(&self); }";
+
+    fn listing(source: &str) -> Listing {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("sample.rs"), source).unwrap();
+        let mut rustdoc = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/rustdoc-json"));
+        assert!(
+            rustdoc.args(["sample.rs", "--edition=2024"]).current_dir(&folder).status().unwrap().success()
+        );
+        Listing::from_rustdoc(&folder.path().join("doc/sample.json")).unwrap()
+    }
+
+    #[test]
+    fn breaks_are_rejected_and_compatible_changes_are_not() {
+        let released = Listing::parse(&listing(RELEASED).to_string());
+        for (from, to, breaks) in [
+            ("Crash,", "Crash, Jump,", true),
+            ("from: u8", "from: u8, to: u8", true),
+            ("pub seed: u64", "pub seed: u64, pub more: u8", true),
+            ("pub seed: u64", "pub seed: u64, more: u8", true),
+            ("pub struct Plan", "#[non_exhaustive] pub struct Plan", true),
+            ("#[derive(Clone)]", "", true),
+            ("hidden: u8", "hidden: std::rc::Rc<u8>", true),
+            ("-> u32", "-> u64", true),
+            ("pub mod a", "pub mod b", true),
+            ("fn start(&self);", "fn start(&self); fn stop(&self);", true),
+            ("fn start(&self);", "fn start(&self); fn stop(&self) {}", false),
+            ("One", "One, Two", false),
+            ("hidden: u8", "hidden: u8, pub more: u8", false),
+            ("act: Act", "action: Act", false),
+            ("pub mod a", "pub use b as a; pub mod b", false),
+        ] {
+            let changed = listing(&RELEASED.replace(from, to));
+            assert_eq!(released.missing_from(&changed).count() > 0, breaks, "{to}:\n{changed}");
+        }
+    }
+}
