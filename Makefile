@@ -1,33 +1,57 @@
 # Everything that a person does here. `make` alone lists it.
 WHITEWATER := cargo run --release --package whitewater-cli --bin whitewater --
-COMMA := ,
-# What `cargo test` builds, in place of one more build.
-TESTED := $(or $(CARGO_TARGET_DIR),target)/debug/whitewater
-# Other people's libraries. The build of sailing needs protoc.
-PUBLISHED := omnipaxos,openraft,raft-consensus,raft-io,raft-rs,raftbare,raftlog$(if $(shell command -v protoc),$(COMMA)sailing)
+TARGET := $(or $(CARGO_TARGET_DIR),target)
+# The command that `cargo test` builds. Every step selects the same packages, so that nothing is built twice.
+TESTED := $(TARGET)/debug/whitewater
+WORKSPACE := --workspace --exclude api-check
+STEP := @.ci/step
+# $(call with,TOOL,GROUP) goes before a command, and reports the group as skipped if the tool is missing.
+with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not installed"' --)
+# Raft libraries of other projects. The build of sailing needs protoc.
+LIBRARIES := --features 'omnipaxos openraft raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)'
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 FAST := $(CURDIR)/target/fast
 
-.PHONY: help run test test-browser test-languages test-machines packages lint doc fuzz fast zoo paper samples bench bench-instructions
+.NOTPARALLEL:
+.PHONY: help run test test-all test-libraries test-browser test-languages test-machines packages api lint
+.PHONY: doc fuzz fast zoo paper samples bench bench-instructions
 help:
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST)
 run: ## run every scenario
 	cargo run --profile quick --package whitewater-cli --bin whitewater -- run scenarios
-test: lint doc ## lints, documentation, all tests, many seeds of every scenario, and every planted bug
-	cargo test --workspace
-	cargo test --profile quick --package whitewater-systems --features $(PUBLISHED) --test raftbare --test raft_rs --test published
-	$(TESTED) fuzz scenarios --seeds 50 --system noraft && $(TESTED) fuzz scenarios --seeds 200
-	$(TESTED) zoo --campaigns 1 --no-shrink --stories 3
-test-browser: ## the pages in Chromium, which chromedriver has to be there for
-	cargo test --package whitewater-cli --features browser --test browser -- --test-threads 1 --nocapture
-test-languages: ## the clients for other languages, and the Rafts of etcd and dqlite where they are installed
-	crates/systems/languages/test $(abspath $(TESTED))
-test-machines: ## a campaign on Slurm and one for Kubernetes, where their tools are installed
-	.ci/machines $(TESTED)
-packages: ## the command and a new crate as people get them: from the packages, and from a Git repository
-	.ci/packages
-lint: ## format and lints
-	cargo fmt --all --check && cargo clippy --workspace --all-targets -- -D warnings
+test: ## format, all Rust tests, many seeds of every scenario, and every planted bug; needs only Rust
+	@rm -rf $(TARGET)/ci
+	$(STEP) format cargo fmt --all --check
+	$(STEP) build cargo test $(WORKSPACE) --no-run
+	$(STEP) tests cargo test $(WORKSPACE)
+	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
+	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
+	$(STEP) zoo $(TESTED) zoo --campaigns 1 --no-shrink --stories 3
+	@.ci/summary
+# `packages` comes last, because it replaces the tested command with an unoptimised one.
+test-all: test lint api test-libraries test-browser test-languages test-machines bench-instructions packages ## everything that CI runs
+	@.ci/summary
+lint: ## clippy on all code, feature-gated adapters included, and shellcheck
+	$(STEP) clippy cargo clippy --workspace --all-targets --test browser $(LIBRARIES) \
+		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/api/rustdoc-json
+api: ## documentation warnings, and the public API against the released one; API=--write records a release
+	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
+		cargo doc --workspace --lib --no-deps $(LIBRARIES)
+	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
+	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
+test-libraries: ## the adapters for other Rust libraries, and what was found in them
+	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
+	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-cli $(LIBRARIES) \
+		--test raftbare --test raft_rs --test published --test untamed
+test-browser: ## the web pages in Chromium
+	$(STEP) browser $(call with,chromedriver,browser) cargo test $(WORKSPACE) --test browser -- --test-threads 1
+test-languages: ## the clients for other languages, and the Rafts of etcd and dqlite
+	$(STEP) languages crates/systems/languages/test $(abspath $(TESTED))
+test-machines: ## a campaign on Slurm, and the example for Kubernetes
+	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
+packages: ## the command and a new crate as users get them: from the packages, and from a Git repository
+	$(STEP) packages .ci/packages
 doc: ## documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 fuzz: ## five minutes of the campaigns
@@ -54,4 +78,4 @@ bench: ## measure what a found bug costs and what a run depends on, and write th
 	cargo bench --package whitewater-systems --features raft-rs --bench speed -- --report-dir $(CURDIR)/reports \
 		"$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
 bench-instructions: ## instructions an event, against those that were committed; valgrind counts them
-	cargo bench --package whitewater-systems --bench instructions
+	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-systems --bench instructions

@@ -7,8 +7,9 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v7
-      - run: make test
-      - run: make packages
+      # The API listing and the instruction counts belong to this toolchain.
+      - run: rustup default 1.95.0
+      - run: .ci/run
   run:
     strategy:
       fail-fast: false

@@ -4,6 +4,8 @@
 
 mod imports;
 mod pages;
+#[cfg(unix)]
+mod steps;
 mod workflows;
 
 /// The root of the repository.

@@ -3,7 +3,7 @@
 //! Of two runs of the same water, one longer than the other, the difference counts, so that the start does not.
 //! A figure that has gone up by more than a tenth of the one that was committed for this toolchain is an error, and
 //! so is one that has gone down by as much, until it is committed; other toolchains have figures of their own, and
-//! without one, or without valgrind, there is only something to report.
+//! without one, or without valgrind, the comparison is reported as skipped.
 //!
 //! With `--write` the figures become those of this toolchain. `NAME SIZE` runs the water itself, for valgrind.
 
@@ -37,7 +37,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let Some(figures) = WATERS.iter().map(|&water| per_event(water)).collect::<Option<Vec<f64>>>() else {
-        println!("there is no valgrind here: no instructions were counted");
+        println!("skipped: instructions: valgrind is not installed");
         return ExitCode::SUCCESS;
     };
     let (toolchain, mut committed) = (toolchain(), committed());
@@ -46,6 +46,9 @@ fn main() -> ExitCode {
         let key = ((*name).to_owned(), toolchain.clone());
         let before = committed.insert(key, figure);
         let change = before.map(|before| figure / before - 1.0);
+        if before.is_none() {
+            println!("skipped: instruction-baseline: no figure for {name} on {toolchain}");
+        }
         far |= change.is_some_and(|change| change.abs() > TOLERANCE);
         let change = change.map_or("none committed".into(), |change| format!("{:+.1} %", change * 100.0));
         println!("{name:<10} {figure:>8.0} instructions an event ({change}, {toolchain})");
