@@ -33,7 +33,7 @@ jobs:
       - name: Build
         # `whitewater init` tells new crates where Whitewater comes from, so the command has to know its repository.
         run: |
-          sed -i.old "s|^repository = \"\"|repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"|" Cargo.toml
+          export WHITEWATER_REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
           rustup target add "$TARGET"
           cargo build --release --locked --package whitewater-cli --target "$TARGET"
       - name: Try, and pack

@@ -53,7 +53,6 @@ pub(crate) fn init(init: &Init) -> Exit {
 /// The source of Whitewater, in the form for `Cargo.toml`.
 fn source(init: &Init) -> Result<String, (String, Exit)> {
     let field = |key: &str, value: &str| format!("{key} = {}", serde_json::Value::from(value));
-    let repository = env!("CARGO_PKG_REPOSITORY");
     if let Some(url) = &init.git {
         return Ok(field("git", url));
     }
@@ -65,7 +64,8 @@ fn source(init: &Init) -> Result<String, (String, Exit)> {
         };
         return found.map(|path| field("path", &path)).ok_or_else(wrong);
     }
-    if !repository.is_empty() {
+    // The release workflow sets this.
+    if let Some(repository) = option_env!("WHITEWATER_REPOSITORY") {
         return Ok(field("git", repository));
     }
     // If this crate came from a registry, there is no such folder, because the names of folders there end in a version.

@@ -117,7 +117,15 @@ fn the_page_of_explore_is_true() {
 fn the_first_screen_leads_everywhere() {
     let text = page("README.md");
     let screen: Vec<&str> = text.lines().take(SCREEN).collect();
-    for needed in ["cargo install", "whitewater new", "--bug", "whitewater init", "crates/cli/README.md"] {
+    for needed in [
+        "make run",
+        "make test",
+        "cargo install --locked",
+        "whitewater new",
+        "--bug",
+        "whitewater init",
+        "crates/cli/README.md",
+    ] {
         assert!(screen.iter().any(|line| line.contains(needed)), "{needed} is not on the first screen");
     }
 }
