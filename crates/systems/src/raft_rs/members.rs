@@ -93,8 +93,7 @@ fn change(now: Membership, next: Membership) -> ConfChangeV2 {
     ];
     let singles = kinds.into_iter().flat_map(|(nodes, kind)| {
         nodes_of(nodes).map(move |node| {
-            let mut single = ConfChangeSingle::default();
-            single.node_id = theirs(node);
+            let mut single = ConfChangeSingle { node_id: theirs(node), ..ConfChangeSingle::default() };
             single.set_change_type(kind);
             single
         })

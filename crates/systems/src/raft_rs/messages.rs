@@ -64,10 +64,10 @@ pub(super) fn kind(message: MessageType) -> Result<Kind, &'static str> {
 /// The term of the sender. The crate puts the next term into a request for a pre-vote, and into a reply that grants it; the
 /// term of the voter is not in such a reply.
 fn term(message: &Message) -> Term {
-    match message.msg_type {
-        MessageType::MsgRequestPreVote => message.term.saturating_sub(1),
-        MessageType::MsgRequestPreVoteResponse if !message.reject => 0,
-        _ => message.term,
+    match (message.msg_type, message.reject) {
+        (MessageType::MsgRequestPreVote, _) => message.term.saturating_sub(1),
+        (MessageType::MsgRequestPreVoteResponse, false) => 0,
+        (_, _) => message.term,
     }
 }
 
