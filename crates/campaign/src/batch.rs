@@ -88,10 +88,11 @@ impl Batch<'_> {
 fn about_its_system(plan: &Plan, other: &str) -> Option<String> {
     let name = &plan.system.name;
     if plan.counts_messages() {
-        Some(format!("it counts the messages of {name}, and {other} sends others"))
+        Some(format!("this scenario depends on the message order of the system `{name}`"))
     } else if plan.expects_snapshots() {
         Some(format!(
-            "it expects the snapshots that {name} is set to take; `--set system={other}` tries it with those of {other}"
+            "this scenario needs snapshots; if the system has them, switch them on with its own option, such as \
+             `--set 'system={{\"{other}\":{{\"snapshot_every\":5}}}}'`"
         ))
     } else {
         None

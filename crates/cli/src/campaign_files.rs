@@ -4,46 +4,19 @@ use crate::args::Fuzz;
 use crate::capsule_store::CapsuleStore;
 use crate::choices::Journal as Wanted;
 use crate::exit::Exit;
-use crate::files::read_written;
 use crate::folder::Folder;
 use crate::journal::{Journal, leftovers};
 use crate::output::verdict_on;
 use crate::say;
-use crate::told::env;
-use crate::whole::write;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::time::Instant;
 use whitewater_campaign::capsule::written_out;
 use whitewater_campaign::fuzz::{Job, Post, Records};
 use whitewater_campaign::group::Group;
 use whitewater_report::caught::Hung;
-use whitewater_report::restore::restore_report;
 use whitewater_report::subject::quoted;
-
-/// Marks the previous result of a shard as unfinished, and keeps its data. This comes before anything that can fail:
-/// if the program does not start today, `merge` must not find yesterday's pass.
-pub(crate) fn invalidate_shard(fuzz: &Fuzz, program: &str) {
-    let root = &fuzz.folder.report_dir;
-    let unfinished = |file: &Path| {
-        let place = |name: &str| root.join("latest/failures").join(name).display().to_string();
-        let mut report = restore_report(&read_written(file).ok()?, program, place).ok()?;
-        report.interrupted = true;
-        Some(report)
-    };
-    // Write errors are reported when the campaign writes to the same places.
-    if let Some(report) = unfinished(&root.join("latest/summary.json")) {
-        _ = Folder::open(root).and_then(|folder| folder.report(&report, &env(0, Instant::now())));
-    }
-    if let Some(file) = &fuzz.runs.results.output
-        && let Some(report) = unfinished(file)
-    {
-        _ = write(file, report.document(report.status().exit_code(), None));
-    }
-}
 
 /// The folder of a campaign, and its first error.
 pub(crate) struct CampaignFiles {

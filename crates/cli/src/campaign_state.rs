@@ -2,6 +2,7 @@
 
 use crate::capsule_store::{CapsuleStore, Protected, file_name};
 use crate::earlier::{Retried, retry};
+use crate::exit::Exit;
 use crate::folder::Folder;
 use crate::rows::Row;
 use crate::{identity, resume, say};
@@ -74,12 +75,17 @@ impl<'a> CampaignState<'a> {
     }
 
     /// Retries the saved failures and protects their capsules. With `resume`, returns the runs that are done already.
-    pub(crate) fn prepare(&mut self, store: &mut CapsuleStore, resume: bool, program: &str) -> Option<Begun> {
+    pub(crate) fn prepare(
+        &mut self,
+        store: &mut CapsuleStore,
+        resume: bool,
+        program: &str,
+    ) -> Result<Option<Begun>, Exit> {
         self.folder = Some(store.folder.clone());
         if self.how.shard != Shard::WHOLE {
             self.measure_behaviour();
         }
-        self.saved = retry(&store.folder, self.jobs, self.how, self.stop);
+        self.saved = retry(&store.folder, self.jobs, self.how, self.stop)?;
         let begun = if resume { self.resume(&store.folder, program) } else { None };
         for (saved, is_provisional) in [(&self.saved, false), (&self.saved_since, true)] {
             let protect = |one: &Retried| {
@@ -87,7 +93,7 @@ impl<'a> CampaignState<'a> {
             };
             store.protected.extend(saved.iter().filter_map(protect));
         }
-        begun
+        Ok(begun)
     }
 
     fn resume(&mut self, folder: &Folder, program: &str) -> Option<Begun> {

@@ -4,12 +4,12 @@
 //! while the bug remains. It counts as no longer reproducing only after every [`Attempt`] has passed.
 
 use crate::capsule_store::{Protected, Size, file_name};
+use crate::exit::Exit;
 use crate::files::{find, read};
 use crate::folder::Folder;
 use crate::rerun::{Rerun, rerun};
 use crate::say;
 use std::collections::BTreeSet;
-use std::fmt::Display;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::batch::Overrides;
@@ -54,9 +54,16 @@ struct Saved<'a> {
 }
 
 /// Retries the capsules that a campaign of these jobs could have written. The results are sorted by name.
-pub(crate) fn retry(folder: &Folder, jobs: &[Job], how: How, stop: &AtomicBool) -> Vec<Retried> {
-    let files = find(&[folder.failures()]).found;
-    let mut open: Vec<Saved<'_>> = files.iter().filter_map(|file| Saved::read(&file.path, jobs)).collect();
+pub(crate) fn retry(
+    folder: &Folder,
+    jobs: &[Job],
+    how: How,
+    stop: &AtomicBool,
+) -> Result<Vec<Retried>, Exit> {
+    let mut open = Vec::new();
+    for file in find(&[folder.failures()]).found {
+        open.extend(load(&file.path)?.and_then(|scenario| Saved::new(&file.path, scenario, jobs)));
+    }
     let mut results = Vec::new();
     for attempt in [Attempt::Recorded, Attempt::Extended, Attempt::OriginalSeed] {
         let jobs: Vec<Option<Job>> = open.iter().map(|saved| saved.job(attempt)).collect();
@@ -70,14 +77,12 @@ pub(crate) fn retry(folder: &Folder, jobs: &[Job], how: How, stop: &AtomicBool) 
     }
     results.extend(open.iter().map(Saved::passed));
     results.sort_by(|a, b| a.result.capsule.cmp(&b.result.capsule));
-    results
+    Ok(results)
 }
 
 impl<'a> Saved<'a> {
-    fn read(path: &Path, jobs: &'a [Job]) -> Option<Self> {
-        let file = path.display().to_string();
-        let text = read(path).map_err(|why| left_out(&file, &why)).ok()?;
-        let scenario = Scenario::parse(&file, &text).map_err(|errors| left_out(&file, &errors[0])).ok()?;
+    fn new(path: &Path, scenario: Scenario, jobs: &'a [Job]) -> Option<Self> {
+        let (file, size) = (path.display().to_string(), Size::of(scenario.text()));
         let found = scenario.found()?.clone();
         let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = scenario.seeds() else { return None };
         let origin = jobs.iter().find(|job| job.scenario.name() == scenario.name())?;
@@ -87,7 +92,7 @@ impl<'a> Saved<'a> {
         let (seeds, overrides) = (SeedRange::one(seed), Overrides::default());
         let job =
             Job { scenario, file, seeds, overrides, runner: origin.runner, schema: origin.schema.clone() };
-        is_ours.then(|| Self { found, size: Size::of(&text), job, origin })
+        is_ours.then(|| Self { found, size, job, origin })
     }
 
     fn original_seed(&self) -> u64 {
@@ -210,10 +215,23 @@ impl<'a> Saved<'a> {
     }
 }
 
-/// Prints a warning about a file that cannot be read as a capsule. It may be a damaged capsule, so it must not be
-/// skipped silently.
-fn left_out(file: &str, why: &dyn Display) {
-    let why = why.to_string();
-    say(format_args!("warning: {file} is left out: it cannot be read as a capsule"));
-    say(format_args!("    {}", why.lines().next().unwrap_or_default()));
+/// Reads a file of the folder. A damaged capsule is an error, because it could hide a failure. Any other file that is
+/// not a scenario gets a warning.
+fn load(path: &Path) -> Result<Option<Scenario>, Exit> {
+    let (file, text) = (path.display().to_string(), read(path).map_err(|error| error.to_string()));
+    let name = file_name(path).replace('-', "_");
+    let is_capsule = Property::ALL.iter().any(|property| name.starts_with(property.name()))
+        || text.as_ref().is_ok_and(|text| text.contains("\"found\""));
+    match text.and_then(|text| Scenario::parse(&file, &text).map_err(|errors| errors[0].to_string())) {
+        Ok(scenario) => Ok(Some(scenario)),
+        Err(why) if is_capsule => {
+            say(format_args!("{why}\nhelp: the saved failure {file} cannot be retried; repair or delete it"));
+            Err(Exit::Usage)
+        }
+        Err(why) => {
+            say(format_args!("warning: {file} is left out: it cannot be read as a capsule"));
+            say(format_args!("    {}", why.lines().next().unwrap_or_default()));
+            Ok(None)
+        }
+    }
 }

@@ -64,7 +64,11 @@ pub(crate) fn fuzz(
     // If this process is killed, the previous result must not pass for its own.
     files.write(|store| store.folder.report(&state.started(), &env(threads, began)));
     announce(&rows, how.shard, fuzz.limit, common);
-    let begun = files.store.as_mut().and_then(|store| state.prepare(store, fuzz.resume, program));
+    let begun =
+        match files.store.as_mut().map_or(Ok(None), |store| state.prepare(store, fuzz.resume, program)) {
+            Ok(begun) => begun,
+            Err(exit) => return exit,
+        };
     if let (Some(begun), false) = (&begun, common.quiet) {
         say(format_args!("resuming after {}", counted(sum(&begun.summaries).runs, "run")));
     }
@@ -152,7 +156,7 @@ fn announce(rows: &[Row<'_>], shard: Shard, limit: Option<Duration>, common: &Co
     match limit {
         None => say(format_args!("{most}{whose}, {runs} of {scenarios}")),
         Some(limit) => {
-            let (first, seconds) = (most.first(), limit.as_secs());
+            let (first, seconds) = (most.first(), limit.as_secs_f64());
             say(format_args!("seeds from {first} on{whose}, {scenarios}, for {seconds} s"));
         }
     }

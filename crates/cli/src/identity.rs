@@ -2,7 +2,7 @@
 
 use crate::rerun::rerun;
 use crc32fast::Hasher;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,10 @@ const REFERENCE_EVENTS: u64 = 4_000;
 /// Extensions of source files that usually load their neighbours.
 const SCRIPTS: [&str; 9] = ["py", "js", "mjs", "ts", "rb", "sh", "lua", "pl", "go"];
 
-/// The largest number of neighbours of a script that get a checksum.
+/// Folders that hold installed or built files.
+const GENERATED: [&str; 4] = ["target", "node_modules", "venv", "__pycache__"];
+
+/// The largest number of neighbours of a script that get a checksum, and of folders that are searched.
 const MAX_NEIGHBOURS: usize = 256;
 
 /// The identity of a campaign without its reference runs. `command` starts the external program, if there is one.
@@ -36,16 +39,24 @@ pub(crate) fn of_files(subjects: &[Subject], command: Option<&str>) -> Identity 
     Identity::new(subjects, std::env::current_exe().ok().and_then(|file| checksum(&file)), files)
 }
 
-/// The files in the same language in the folder of a script.
+/// The files in the same language in and below the folder of a script, nearest first.
 fn neighbours(script: &Path) -> Vec<PathBuf> {
     if !SCRIPTS.iter().any(|known| script.extension().is_some_and(|extension| extension == *known)) {
         return Vec::new();
     }
-    let entries = fs::read_dir(script.with_file_name(".")).into_iter().flatten().flatten();
-    let files = entries.map(|entry| script.with_file_name(entry.file_name()));
-    let mut files: Vec<PathBuf> =
-        files.filter(|file| file.extension() == script.extension() && file.is_file()).collect();
-    files.sort();
+    let (mut folders, mut files) = (VecDeque::from([script.with_file_name("")]), Vec::new());
+    for _ in 0..MAX_NEIGHBOURS {
+        let Some(folder) = folders.pop_front() else { break };
+        let entries = fs::read_dir(folder.join(".")).into_iter().flatten().flatten();
+        for name in entries.map(|entry| entry.file_name()).collect::<BTreeSet<_>>() {
+            let (path, name) = (folder.join(&name), name.to_string_lossy());
+            if path.extension() == script.extension() && path.is_file() {
+                files.push(path);
+            } else if path.is_dir() && !name.starts_with('.') && !GENERATED.contains(&name.as_ref()) {
+                folders.push_back(path);
+            }
+        }
+    }
     files.truncate(MAX_NEIGHBOURS);
     files
 }

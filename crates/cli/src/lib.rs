@@ -60,6 +60,7 @@ mod hunt;
 mod identity;
 mod init;
 mod interrupt;
+mod invalidate;
 mod journal;
 mod judge;
 mod kind;
@@ -93,6 +94,7 @@ mod zoo;
 
 use crate::args::{Args, Command, Github};
 use crate::exit::Exit;
+use crate::invalidate::invalidate;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 use std::ffi::OsString;
@@ -143,10 +145,9 @@ fn parse(args: impl IntoIterator<Item = OsString>, systems: &[Listed]) -> Result
 
 /// Adds the program that the user has named to the systems.
 fn prepare(mut asked: Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
-    if let Command::Fuzz(fuzz) = &asked.args.command
-        && fuzz.shard.is_some()
-    {
-        campaign_files::invalidate_shard(fuzz, &asked.program);
+    // If the program does not start today, yesterday's pass must not stand.
+    if let Command::Fuzz(fuzz) = &asked.args.command {
+        invalidate(&fuzz.folder.report_dir, fuzz.runs.results.output.as_deref(), &asked.program);
     }
     match program::add(&mut asked, systems) {
         Ok(Some(systems)) => {

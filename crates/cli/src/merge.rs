@@ -5,6 +5,7 @@ use crate::capsule_store::{Size, file_name};
 use crate::exit::Exit;
 use crate::files::{files_below, read_written};
 use crate::folder::{Folder, schema_from};
+use crate::invalidate::invalidate;
 use crate::output::{Output, verdict_on};
 use crate::say;
 use crate::told::{Told, env};
@@ -20,12 +21,17 @@ use whitewater_sim::scenario::Scenario;
 /// Runs the command `merge`.
 pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
     let began = Instant::now();
-    let files = merge.shards.iter().flat_map(|place| summaries(place));
+    let files: Vec<PathBuf> = merge.shards.iter().flat_map(|place| summaries(place)).collect();
+    let root = &merge.folder.report_dir;
     let warn = |doubt| say(format_args!("warning: {doubt}"));
-    let mut report = match merged_reports(files.map(|file| read(&file, program)), warn) {
+    let mut report = match merged_reports(files.iter().map(|file| read(file, program)), warn) {
         Ok(report) => report,
         Err(why) => {
             say(format_args!("error: {why}"));
+            let previous = root.join("latest/summary.json").canonicalize().ok();
+            if files.iter().all(|input| input.canonicalize().ok() != previous) {
+                invalidate(root, None, program);
+            }
             return Exit::Usage;
         }
     };
@@ -41,7 +47,7 @@ pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
         Ok(output) => output,
         Err(exit) => return exit,
     };
-    let (root, env) = (&merge.folder.report_dir, env(1, began));
+    let env = env(1, began);
     let written = Folder::open(root).and_then(|folder| {
         take_over(&mut report.record, &folder);
         folder.report(&report, &env)

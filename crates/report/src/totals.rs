@@ -139,21 +139,14 @@ fn reached(totals: &Totals) -> Page {
     page
 }
 
-/// Says for how many runs Raft promises no progress. A run without progress says little about a cluster.
+/// Counts the runs whose cluster did not recover, if there are any.
 fn no_progress(totals: &Totals) -> Page {
     let Totals { runs, stalled, impossible, .. } = *totals;
     let mut page = Page::new();
-    let Some(share) = (u128::from(impossible) * 10_000).checked_div(u128::from(runs)) else { return page };
-    let share = format!("{}.{:02} %", share / 100, share % 100);
-    page.plain(format!(
-        "  Raft promised no progress in {} of {} ({share})",
-        grouped(impossible),
-        counted(runs, "run")
-    ));
-    if stalled > 0 {
-        page.plain(", ").add(Style::Bad, format!("{} stalled although it did", grouped(stalled)));
+    if stalled > 0 || impossible > 0 {
+        let (stalled, excused, runs) = (grouped(stalled), grouped(impossible), counted(runs, "run"));
+        page.plain(format!("  liveness: {stalled} failed and {excused} excused in {runs}")).end_line();
     }
-    page.end_line();
     page
 }
 
@@ -209,14 +202,12 @@ mod tests {
     }
 
     #[test]
-    fn runs_without_progress_have_their_share() {
+    fn runs_without_progress_are_counted() {
         let said = |runs, impossible, stalled| {
             no_progress(&Totals { runs, impossible, stalled, ..Totals::default() }).to_string()
         };
-        assert_eq!(said(0, 0, 0), "");
-        assert_eq!(said(5_000, 3, 0), "  Raft promised no progress in 3 of 5,000 runs (0.06 %)\n");
-        assert_eq!(said(1, 1, 0), "  Raft promised no progress in 1 of 1 run (100.00 %)\n");
-        let both = said(200, 0, 2);
-        assert!(both.ends_with("in 0 of 200 runs (0.00 %), 2 stalled although it did\n"), "{both}");
+        assert_eq!(said(200, 0, 0), "");
+        assert_eq!(said(5_000, 3, 0), "  liveness: 0 failed and 3 excused in 5,000 runs\n");
+        assert_eq!(said(200, 0, 2), "  liveness: 2 failed and 0 excused in 200 runs\n");
     }
 }

@@ -66,7 +66,7 @@ A test of a real cluster can write such a file. These lines are enough, with the
 Limits: 256 MiB, 50 million values, 64 levels of nesting.
 
 Exit codes: 0 linearizable, 1 not linearizable, 2 the file cannot be read, 3 undecided within the budget,
-4 nothing to check (no operation returned a value)";
+4 nothing to check (no operation, or all failed)";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = JUDGE_HELP)]

@@ -94,7 +94,7 @@ fn damaged_files_are_not_trusted_and_older_ones_open() {
 fn with_program(test: &str) -> PathBuf {
     let main = format!("set -- $(cat lib/fault)\n{}", include_str!("program.sh"));
     let idle = scenario("idle").replace(r#""system": "fake""#, r#""settle": false"#);
-    folder_with(test, &[("main.sh", &main), ("util.sh", ""), ("lib/fault", ""), ("idle.json", &idle)])
+    folder_with(test, &[("main.sh", &main), ("lib/util.sh", ""), ("lib/fault", ""), ("idle.json", &idle)])
 }
 
 fn call(folder: &Path, line: &str) -> (Option<i32>, String) {
@@ -140,9 +140,9 @@ fn shards_of_a_program_are_merged_only_if_it_is_the_same() {
     merges(2, "the same seeds give different runs");
     shard(FUZZ, 1);
     merges(1, "whitewater --program 'sh main.sh' replay reports/failures/");
-    fs::write(folder.join("util.sh"), "# edited").unwrap();
+    fs::write(folder.join("lib/util.sh"), "# edited").unwrap();
     shard(FUZZ, 2);
-    merges(2, "file util.sh differs");
+    merges(2, "file lib/util.sh differs");
 }
 
 #[test]
@@ -155,4 +155,13 @@ fn a_killed_campaign_leaves_no_earlier_pass() {
     child.kill().and_then(|()| child.wait()).unwrap();
     assert!(fs::read_to_string(folder.join("reports/latest/junit.xml")).unwrap().contains("<failure"));
     assert_eq!(call(&folder, "merge reports --report-dir merged").0, Some(3));
+}
+
+#[test]
+fn a_command_that_ends_without_a_result_leaves_no_earlier_pass() {
+    let folder = with_program("identity-no-result");
+    for line in [&FUZZ.replace("main", "absent"), "merge absent"] {
+        assert_eq!((call(&folder, FUZZ).0, call(&folder, line).0), (Some(0), Some(2)));
+        assert!(fs::read_to_string(folder.join("reports/latest/junit.xml")).unwrap().contains("<failure"));
+    }
 }

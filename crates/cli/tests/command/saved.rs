@@ -106,3 +106,13 @@ fn an_unmet_expectation_has_a_capsule_until_its_scenario_is_corrected() {
         stdout(&output)
     );
 }
+
+#[test]
+fn a_damaged_capsule_is_an_error() {
+    let conflict = format!("<<<<<<< ours\n{}", capsule("log_matching"));
+    for (file, text) in [(SAVED, conflict.as_str()), ("reports/failures/log-matching-1.json", "")] {
+        let project = Project::new("saved-damaged", &["a-p"]);
+        project.write(file, text);
+        assert_eq!(project.fuzz("reports", "--seeds 1").0, 2, "{file}");
+    }
+}

@@ -67,7 +67,7 @@ fn bounds_are_judged_over_the_values_of_all_seeds() {
     let measured = |said: &str| said.lines().filter(|line| line.contains("  greatest ")).count();
     let (code, said) = run("9s", &["--seeds", "1..20"]);
     assert_eq!((code, measured(&said)), (Some(0), 3), "{said}");
-    assert!(said.contains("\n  Raft promised no progress in "), "{said}");
+    assert!(said.contains("\n  PASSED built-in Raft: ") && !said.contains("liveness"), "{said}");
     let (code, said) = run("1ms", &["--seeds", "1..20"]);
     assert_eq!(code, Some(3));
     assert!(

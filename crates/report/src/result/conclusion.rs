@@ -110,12 +110,21 @@ impl TestReport {
         let pooled = |summary: &Summary| {
             (summary.never_met().count() + summary.bounded().filter(|(_, bound)| !bound.held).count()) as u64
         };
+        let expected = |summary: &Summary| {
+            u64::from(
+                summary.standing() == Standing::Held
+                    && (!summary.found.is_empty() || summary.totals.stalled > 0),
+            )
+        };
         let saved = self.record.still_violated().count() as u64;
         let remarks = [
             unless_zero(runs.excused, |n| format!("liveness excused in {}", counted(n, "run"))),
             unless_zero(self.total(|summary| summary.differing), |n| counted(n, "nondeterministic run")),
             unless_zero(self.total(pooled), |n| {
                 format!("{} over all seeds not met", counted(n, "expectation"))
+            }),
+            unless_zero(self.total(expected), |n| {
+                format!("{} passed by showing an expected violation", counted(n, "scenario"))
             }),
             unless_zero(saved, |n| format!("{} reproduced", counted(n, "saved failure"))),
             self.shortfall().map(|shortfall| shortfall.facts.concat()),
@@ -132,6 +141,7 @@ impl TestReport {
                 why.map(|why| format!("skipped {} of {}: {why}", counted(skipped, "run"), subject.name)),
             );
         }
+        notes.extend(self.record.timed.then(|| "only seeds that started within --for were run".to_owned()));
         let waived = self.record.summaries.iter().flat_map(|summary| &summary.waived);
         let waived: BTreeSet<&str> = waived.map(|property| property.name()).collect();
         if !waived.is_empty() {

@@ -222,7 +222,7 @@ fn a_run_in_which_no_progress_was_possible_says_so() {
     let stuck = Verdict { settling: Settling::Impossible, ..verdict(2) };
     let subject = subject("swarm", seeds);
     let line = Columns::of([&subject]).line(&subject, &summary(seeds, vec![verdict(1), stuck])).to_string();
-    assert!(line.ends_with("commits  Raft promised no progress in 1 of 2 runs\n"), "{line}");
+    assert!(line.ends_with("commits  liveness excused in 1 of 2 runs\n"), "{line}");
 }
 
 #[test]
