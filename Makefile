@@ -32,7 +32,7 @@ test: ## format, all Rust tests, many seeds of every scenario, and every planted
 test-all: test lint api test-libraries test-browser test-languages test-machines bench-instructions packages ## everything that CI runs
 	@.ci/summary
 lint: ## clippy on all code, feature-gated adapters included, and shellcheck
-	$(STEP) clippy cargo clippy --workspace --all-targets --test browser $(LIBRARIES) \
+	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser $(LIBRARIES) \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/api/rustdoc-json
 api: ## documentation warnings, and the public API against the released one; API=--write records a release

@@ -116,7 +116,8 @@ fn without_modules(text: &str) -> String {
 fn declaration(text: &str, item: &Value) -> Option<String> {
     let (text, block) = (without_modules(text), &item["inner"]["impl"]);
     if block.is_null() {
-        return Some(text);
+        // A method does not change when its block names a lifetime.
+        return Some(text.replace("<'a>::", "<'_>::"));
     }
     // An inherent block matters only for its bounds.
     let Some(path) = block["trait"]["path"].as_str() else { return text.contains(':').then_some(text) };

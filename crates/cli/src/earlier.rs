@@ -92,7 +92,7 @@ impl<'a> Saved<'a> {
         let (seeds, overrides) = (SeedRange::one(seed), Overrides::default());
         let job =
             Job { scenario, file, seeds, overrides, runner: origin.runner, schema: origin.schema.clone() };
-        is_ours.then(|| Self { found, size, job, origin })
+        is_ours.then_some(Self { found, size, job, origin })
     }
 
     fn original_seed(&self) -> u64 {
@@ -131,10 +131,12 @@ impl<'a> Saved<'a> {
     /// The result after an attempt, or `None` if it is not decided yet.
     fn judge(&self, attempt: Attempt, run: &Rerun, folder: &Folder) -> Option<Retried> {
         let summary = &run.summary;
-        let is_same = match self.found.property {
-            _ if self.found.is_unmet_expectation() => summary.unmet > 0,
-            property if property == Property::Progress => summary.totals.stalled > 0,
-            property => summary.found.contains_key(&property),
+        let is_same = if self.found.is_unmet_expectation() {
+            summary.unmet > 0
+        } else if self.found.property == Property::Progress {
+            summary.totals.stalled > 0
+        } else {
+            summary.found.contains_key(&self.found.property)
         };
         // A capsule may miss expectations that were meant for another length or for many seeds.
         let is_unmet = attempt == Attempt::OriginalSeed && summary.unmet > 0;

@@ -18,6 +18,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios")
 }
 
+#[expect(clippy::disallowed_methods, reason = "the scenarios are files")]
 fn load(name: &str) -> Scenario {
     let text = fs::read_to_string(root().join(name)).expect("the scenario can be read");
     Scenario::parse(name, &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]))

@@ -10,6 +10,7 @@ use whitewater_systems::raftbare::Raftbare;
 
 fn scenario(name: &str) -> Scenario {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios").join(name);
+    #[expect(clippy::disallowed_methods, reason = "the scenarios are files")]
     let text = fs::read_to_string(path).expect("the scenario can be read");
     Scenario::parse(name, &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]))
 }

@@ -15,6 +15,7 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::{BROKEN, SYSTEMS};
 
 fn load(path: &Path) -> Scenario {
+    #[expect(clippy::disallowed_methods, reason = "the scenarios are files")]
     let text = fs::read_to_string(path).expect("the scenario can be read");
     Scenario::parse("found.json", &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]))
 }

@@ -28,6 +28,7 @@ struct Cluster {
 impl Cluster {
     fn step(&mut self, id: u64, event: Event) {
         for action in self.nodes.get_mut(&id).expect("it exists").step(event).expect("it is allowed") {
+            #[expect(clippy::wildcard_enum_match_arm, reason = "the test needs no other action")]
             match action {
                 Action::Send { to, message } => self.mail.push((to, message)),
                 Action::Apply { index, command, .. } => {
