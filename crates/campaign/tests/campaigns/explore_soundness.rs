@@ -72,6 +72,7 @@ impl Replica for Toy {
                 [1, 2].iter().for_each(|message| effects.send(NodeId(1), message));
             }
             (Event::Message { message, .. }, _) => self.receive(*message, effects),
+            (Event::Request { command, .. }, "discards-writes") => effects.reply(command, 0),
             (Event::Request { command, .. }, _) => {
                 effects.send(NodeId(2), &5);
                 effects.refuse(command, NotLeader { hint: Some(NodeId(1)) });
@@ -100,6 +101,25 @@ impl Observe for Toy {
     }
 
     fn seen(&mut self) {}
+}
+
+/// The same nodes, in a system that waives `log_order`.
+struct Waiving(Toy);
+
+impl System for Waiving {
+    type Replica = Toy;
+
+    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
+        Toy::configure(choice).map(Self)
+    }
+
+    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Toy>) -> Toy {
+        self.0.start(boot, effects)
+    }
+
+    fn waives() -> &'static [Property] {
+        &[Property::LogOrder]
+    }
 }
 
 fn toy(bug: &str, bounds: [u8; 4]) -> Search {
@@ -167,6 +187,16 @@ fn options_that_depend_on_time_hide_no_bug() {
 fn an_acknowledged_write_is_checked_without_a_crash() {
     let search = search(Some("half-is-a-majority-of-copies"), [1, 0, 1, 0], Grain::Changes);
     assert_finds(&search, Property::AcknowledgedMeansKept);
+}
+
+#[test]
+fn an_acknowledged_write_that_no_node_applied_never_passes() {
+    let discards = toy("discards-writes", [1, 0, 1, 0]);
+    assert_finds(&discards, Property::LogOrder);
+    assert_finds(&search(Some("answers-before-commit"), [1, 0, 1, 0], Grain::Events), Property::LogOrder);
+    let waiving = Search { runner: || Box::new(Simulation::<Waiving>::new()), ..discards };
+    let Unsupported(why) = outcome(&waiving).unwrap_err();
+    assert!(why.contains("acknowledged a write that no node had applied"), "{why}");
 }
 
 #[test]

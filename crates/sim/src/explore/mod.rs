@@ -165,8 +165,8 @@ pub trait Explorer {
     /// to be judged only once.
     fn judged_by(&self) -> u64;
 
-    /// The first violation of an outcome property on the way to the present state, if there is one. A real cluster goes this
-    /// way for it.
+    /// The first violation of an outcome property or of `log_order` on the way to the present state, if there
+    /// is one. A real cluster runs the schedule to find it.
     ///
     /// # Errors
     ///

@@ -330,11 +330,26 @@ impl<S: System> Trial<S> {
         if self.refusal.is_none() && self.violated().is_none() {
             self.attempt(World::audit);
         }
+        if self.violated().is_none() && self.has_unapplied_acknowledgement() {
+            let name = &self.plan().system.name;
+            self.refuse(format!(
+                "a node of {name} acknowledged a write that no node had applied, and only a read can show \
+                 whether it is lost; reply to a write after applying it, or use `fuzz`"
+            ));
+        }
     }
 
-    /// The first violation of a safety property so far.
+    /// `log_order` reports this, unless the system waives it.
+    fn has_unapplied_acknowledgement(&self) -> bool {
+        let mut writes = self.world().environment.checks.history().operations();
+        writes.any(|write| write.answer.is_some() && write.effect.is_none())
+    }
+
+    /// The first violation of a safety property so far, or else of `log_order`. Schedules have no reads, so
+    /// a write that is acknowledged and never applied violates nothing else.
     pub(super) fn violated(&self) -> Option<&Finding> {
-        self.panicked.as_ref().or_else(|| self.world().environment.checks.findings().outcome())
+        let findings = self.world().environment.checks.findings();
+        self.panicked.as_ref().or_else(|| findings.outcome()).or_else(|| findings.of(Property::LogOrder))
     }
 
     /// How far this schedule has got.
