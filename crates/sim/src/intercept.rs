@@ -20,9 +20,49 @@ struct Interception {
     goes_on: bool,
     /// How many messages have matched so far.
     matched: u32,
+    /// For each sender, the receivers of the messages that it has taken.
+    taken: [u64; NodeId::MAX],
+}
+
+/// Decides which interceptions count as blocking a link.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Blocking {
+    /// Delays count if they add up to this much in a round trip.
+    pub round_trip: Nanos,
+    /// Whether interceptions of votes count. Replication needs no votes.
+    pub votes: bool,
+    /// Whether interceptions of messages that every Raft needs count before they have taken one.
+    pub predicted: bool,
 }
 
 impl Interception {
+    fn new(id: u32, pick: MessagePick, interference: Interference, goes_on: bool) -> Self {
+        Self { id, pick, interference, goes_on, matched: 0, taken: [0; NodeId::MAX] }
+    }
+
+    /// Returns true if it takes all further messages of its kind on a link.
+    fn covers(&self, from: NodeId, to: NodeId) -> bool {
+        let is_between = self.pick.from & from.bit() != 0 && self.pick.to & to.bit() != 0;
+        is_between && self.pick.term.is_none() && self.takes_the_rest()
+    }
+
+    /// Returns true if it covers a link, and the system uses its kind of message there. Any other leader
+    /// would need votes and entries too, so one such message is evidence for all links.
+    fn affects(&self, from: NodeId, to: NodeId, blocking: Blocking) -> bool {
+        let is_used = || blocking.predicted || self.taken.iter().any(|receivers| *receivers != 0);
+        self.covers(from, to)
+            && match self.pick.kind {
+                None => true,
+                Some(Kind::RequestVote | Kind::RequestVoteReply) => blocking.votes && is_used(),
+                Some(Kind::AppendEntries | Kind::AppendEntriesReply) => is_used(),
+                Some(_) => self.taken[from.slot()] & to.bit() != 0,
+            }
+    }
+
+    fn withholds(&self) -> bool {
+        matches!(self.interference, Interference::Drop | Interference::Hold)
+    }
+
     /// Returns true if it takes the message that has matched last.
     fn takes_last(&self) -> bool {
         self.pick.nth.is_none_or(|nth| self.matched == nth || self.goes_on && self.matched > nth)
@@ -79,6 +119,8 @@ pub(crate) struct Interceptor {
     /// The clogs and interceptions that hold the message that was judged last.
     holders: Vec<u32>,
     held: Vec<Held>,
+    /// Set when an interception takes its first message on a link, which may make that link count as blocked.
+    pub has_news: bool,
 }
 
 impl Interceptor {
@@ -87,16 +129,17 @@ impl Interceptor {
         self.inforce.clear();
         self.clogs.clear();
         self.held.clear();
+        self.has_news = false;
     }
 
     /// Puts an interception in force.
     pub(crate) fn begin(&mut self, id: u32, pick: MessagePick, interference: Interference) {
-        self.inforce.push(Interception { id, pick, interference, goes_on: false, matched: 0 });
+        self.inforce.push(Interception::new(id, pick, interference, false));
     }
 
     /// Puts an interception in force that takes the n-th message and all after it.
     pub(crate) fn begin_and_go_on(&mut self, id: u32, pick: MessagePick, interference: Interference) {
-        self.inforce.push(Interception { id, pick, interference, goes_on: true, matched: 0 });
+        self.inforce.push(Interception::new(id, pick, interference, true));
     }
 
     /// Holds messages from the nodes `from` to the nodes `to`, including those that are already on their way.
@@ -122,6 +165,8 @@ impl Interceptor {
             if !interception.takes_last() {
                 continue;
             }
+            self.has_news |= interception.taken[from.slot()] & to.bit() == 0;
+            interception.taken[from.slot()] |= to.bit();
             match interception.interference {
                 Interference::Drop => judgement.dropped = true,
                 Interference::Hold => {
@@ -152,36 +197,33 @@ impl Interceptor {
         !self.holders.is_empty()
     }
 
-    /// Returns true if one node cannot rely on messages to another: all of them, or all of one kind, are dropped or
-    /// held.
-    pub(crate) fn severs(&self, from: NodeId, to: NodeId) -> bool {
-        self.takes_all(from, to, |_| true)
+    /// Returns true if one node cannot rely on messages to another: all of them, or all of a kind that the
+    /// system uses, are dropped, held or delayed for too long.
+    pub(crate) fn severs(&self, from: NodeId, to: NodeId, blocking: Blocking) -> bool {
+        self.blocks(from, to)
+            || self.inforce.iter().any(|one| one.withholds() && one.affects(from, to, blocking))
+            || self.long_delay(from, to, blocking).is_some()
     }
 
-    /// Returns true if one node cannot rely on messages to another as its leader or its follower. Messages about votes
-    /// do not count.
-    pub(crate) fn severs_replication(&self, from: NodeId, to: NodeId) -> bool {
-        let is_vote = |kind| matches!(kind, Kind::RequestVote | Kind::RequestVoteReply);
-        self.takes_all(from, to, |one| !one.pick.kind.is_some_and(is_vote))
+    /// The delay of messages from one node to another, if it makes their round trip too long.
+    pub(crate) fn long_delay(&self, from: NodeId, to: NodeId, blocking: Blocking) -> Option<Nanos> {
+        let delay = |from, to| {
+            let delays = self.inforce.iter().filter_map(|one| match one.interference {
+                Interference::Delay(takes) => one.affects(from, to, blocking).then_some(takes),
+                Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
+            });
+            delays.max()
+        };
+        delay(from, to).filter(|out| out.saturating_add(delay(to, from).unwrap_or(0)) >= blocking.round_trip)
     }
 
     /// Returns true if no message at all gets from one node to another.
     pub(crate) fn blocks(&self, from: NodeId, to: NodeId) -> bool {
-        self.takes_all(from, to, |one| one.pick.kind.is_none() && one.takes_the_rest())
-    }
-
-    /// Returns true if a clog holds all messages from one node to another, or an interception that `counts` drops or
-    /// holds them, now or from a later one on.
-    fn takes_all(&self, from: NodeId, to: NodeId, counts: impl Fn(&Interception) -> bool) -> bool {
-        let all = |one: &Interception| {
-            one.pick.term.is_none()
-                && (one.pick.nth.is_none() || one.goes_on)
-                && counts(one)
-                && matches!(one.interference, Interference::Drop | Interference::Hold)
-        };
-        let between = |pick: &MessagePick| pick.from & from.bit() != 0 && pick.to & to.bit() != 0;
         self.clogs.iter().any(|clog| clog.is_between(from, to))
-            || self.inforce.iter().any(|one| all(one) && between(&one.pick))
+            || self
+                .inforce
+                .iter()
+                .any(|one| one.withholds() && one.pick.kind.is_none() && one.covers(from, to))
     }
 
     /// Holds the message that was judged last until everything that holds it has ended.
@@ -247,6 +289,7 @@ mod tests {
     use super::*;
 
     const ANY: MessagePick = MessagePick { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
+    const OBSERVED: Blocking = Blocking { round_trip: 100, votes: true, predicted: false };
 
     fn judge(interceptor: &mut Interceptor, from: u8, to: u8, kind: Kind, term: u64) -> Judgement {
         interceptor.judge(NodeId(from), NodeId(to), &MessageInfo { kind, term, ..MessageInfo::default() })
@@ -284,9 +327,11 @@ mod tests {
             MessagePick { kind: Some(Kind::RequestVote), from: 0b1, ..ANY },
             Interference::Drop,
         );
+        judge(&mut interceptor, 0, 1, Kind::RequestVote, 1);
+        let replication = Blocking { votes: false, ..OBSERVED };
         let severed = |from, to| {
             let (from, to) = (NodeId(from), NodeId(to));
-            (interceptor.severs(from, to), interceptor.severs_replication(from, to))
+            (interceptor.severs(from, to, OBSERVED), interceptor.severs(from, to, replication))
         };
         assert_eq!((severed(0, 1), severed(1, 0)), ((true, false), (false, false)));
     }
@@ -314,7 +359,7 @@ mod tests {
             (dropped, interceptor.blocks(NodeId(0), NodeId(1)))
         };
         assert_eq!([(); 4].map(|()| send()), [(false, false), (false, true), (true, true), (true, true)]);
-        assert!(interceptor.severs(NodeId(0), NodeId(1)));
+        assert!(interceptor.severs(NodeId(0), NodeId(1), OBSERVED));
     }
 
     #[test]
@@ -327,7 +372,7 @@ mod tests {
         let judged = [(); 4].map(|()| judge(&mut interceptor, 0, 1, Kind::AppendEntries, 0));
         let times = judged.map(|judgement| (judgement.takes, judgement.copy));
         assert_eq!(times, [(None, None), (Some(7), Some(9)), (None, Some(5)), (None, None)]);
-        assert!(!interceptor.severs(NodeId(0), NodeId(1)), "what is late still comes");
+        assert!(!interceptor.severs(NodeId(0), NodeId(1), OBSERVED), "what is late still comes");
     }
 
     #[test]

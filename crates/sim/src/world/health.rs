@@ -2,6 +2,7 @@
 //! they contain a quorum.
 
 use crate::disk::Condition;
+use crate::intercept::Blocking;
 use crate::replica::System;
 use crate::text::{names, nodes_of};
 use crate::world::World;
@@ -34,26 +35,47 @@ impl<S: System> World<S> {
     pub(crate) fn remaining_faults(&self) -> Vec<String> {
         let healthy = self.healthy();
         let of_nodes = self.nodes().filter_map(|node| Some(format!("{node} {}", self.fault_of(node)?)));
-        let of_links = nodes_of(healthy).filter_map(|from| {
-            let blocked = healthy & self.node_set(|to| !self.reaches(from, to));
-            (blocked != 0).then(|| format!("messages from {from} to {} are blocked", names(blocked)))
-        });
-        of_nodes.chain(of_links).collect()
+        let (mut faults, blocking): (Vec<_>, _) = (of_nodes.collect(), self.blocking());
+        for from in nodes_of(healthy) {
+            let blocked = healthy & self.node_set(|to| !self.reaches(from, to, blocking));
+            let slow = self.node_set(|to| self.is_slow(from, to));
+            for (nodes, cause) in [(blocked & !slow, ""), (blocked & slow, " by a long delay")] {
+                if nodes != 0 {
+                    faults.push(format!("messages from {from} to {} are blocked{cause}", names(nodes)));
+                }
+            }
+        }
+        faults
     }
 
-    fn reaches(&self, from: NodeId, to: NodeId) -> bool {
+    /// Raft guarantees progress only if a round trip is shorter than the election timeout (§5.6).
+    fn blocking(&self) -> Blocking {
+        Blocking { round_trip: self.plan.timing.election_timeout_min, votes: true, predicted: false }
+    }
+
+    /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
+    fn is_slow(&self, from: NodeId, to: NodeId) -> bool {
+        self.environment.interceptor.long_delay(from, to, self.blocking()).is_some()
+    }
+
+    fn reaches(&self, from: NodeId, to: NodeId, blocking: Blocking) -> bool {
         let environment = &self.environment;
-        from == to || !environment.network.is_cut(from, to) && !environment.interceptor.severs(from, to)
+        from == to
+            || !environment.network.is_cut(from, to) && !environment.interceptor.severs(from, to, blocking)
     }
 
-    /// Returns true if messages of every kind pass between two nodes, in both directions.
-    pub(crate) fn are_connected(&self, a: NodeId, b: NodeId) -> bool {
-        self.reaches(a, b) && self.reaches(b, a)
+    /// Returns true if at least some messages pass between two nodes in each direction, however late.
+    pub(crate) fn exchange_messages(&self, a: NodeId, b: NodeId) -> bool {
+        let interceptor = &self.environment.interceptor;
+        self.environment.network.hear_each_other(a, b)
+            && !interceptor.blocks(a, b)
+            && !interceptor.blocks(b, a)
     }
 
     /// `leader`, and the nodes whose links to it carry entries and their acknowledgements.
     pub(crate) fn linked_to(&self, leader: NodeId) -> u64 {
-        let severed = |a, b| self.environment.interceptor.severs_replication(a, b);
+        let blocking = Blocking { votes: false, ..self.blocking() };
+        let severed = |a, b| self.environment.interceptor.severs(a, b, blocking);
         let linked = self.node_set(|node| {
             self.environment.network.hear_each_other(leader, node)
                 && !severed(leader, node)
@@ -70,7 +92,16 @@ impl<S: System> World<S> {
 
     /// The largest fully connected subset of `nodes` that can elect a leader and commit; empty if none can.
     pub(crate) fn quorum_among(&self, nodes: u64) -> u64 {
-        let connected = |a, b| self.are_connected(a, b);
+        self.quorum_despite(self.blocking(), nodes)
+    }
+
+    /// Returns true if `nodes` would still contain a quorum once they send votes and entries to each other.
+    pub(crate) fn would_have_quorum(&self, nodes: u64) -> bool {
+        self.quorum_despite(Blocking { predicted: true, ..self.blocking() }, nodes) != 0
+    }
+
+    fn quorum_despite(&self, blocking: Blocking, nodes: u64) -> u64 {
+        let connected = |a, b| self.reaches(a, b, blocking) && self.reaches(b, a, blocking);
         if self.roster.founders.is_none() {
             return connected_quorum(&[self.roster.committed.members()], nodes, connected);
         }

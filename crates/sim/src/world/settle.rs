@@ -150,7 +150,7 @@ impl<S: System> World<S> {
         let hears = |nodes: u64| {
             let standing = Standing::of(&self.timeline.standing);
             let working = nodes & !(standing.paused | standing.stalled | standing.broken);
-            self.quorum_among(working) != 0
+            self.would_have_quorum(working)
         };
         if luck.draw(0) & 1 == 1 && hears(majority) { majority } else { able }
     }
@@ -221,7 +221,7 @@ impl<S: System> World<S> {
     #[inline(never)]
     fn settles(&mut self, settle: Settle) -> bool {
         let answered = self.environment.clients.is_answered(settle.probe);
-        if !answered || std::mem::take(&mut self.environment.news) == Aspects::NOTHING || !self.agree() {
+        if !answered || !self.take_news() || !self.agree() {
             return false;
         }
         let goes_on = match settle.stage {
@@ -233,6 +233,12 @@ impl<S: System> World<S> {
             self.settle = Some(Settle { end: Some(End::Settled), ..settle });
         }
         !goes_on
+    }
+
+    /// Returns true if a node or a link has changed since the last call.
+    fn take_news(&mut self) -> bool {
+        let of_links = std::mem::take(&mut self.environment.interceptor.has_news);
+        std::mem::take(&mut self.environment.news) != Aspects::NOTHING || of_links
     }
 
     /// Restarts all nodes that are down and can come back. Returns true if there was any.
@@ -251,7 +257,7 @@ impl<S: System> World<S> {
     /// Crashes the leader, if the other nodes contain a quorum whose nodes hear each other. Returns true if it did.
     fn crash_leader(&mut self) -> bool {
         let Some(leader) = self.leader() else { return false };
-        if self.quorum_among(self.live() & self.healthy() & !leader.bit()) == 0 {
+        if !self.would_have_quorum(self.live() & self.healthy() & !leader.bit()) {
             return false;
         }
         self.tell(Act::Crash(Target::node(leader)), None);
@@ -285,7 +291,10 @@ impl<S: System> World<S> {
         let is_idle = |node: NodeId| !self.environment.processes[node.slot()].blocked;
         let agrees =
             |node: NodeId| followers & node.bit() == 0 || is_idle(node) && self.has_caught_up(node, leader);
-        self.nodes().all(agrees) && self.roster.committed.members().has_quorum(followers)
+        // A node behind a slow or partly blocked link need not catch up, but it counts if it does.
+        let keeps_up = |node| self.exchange_messages(leader, node) && self.has_caught_up(node, leader);
+        let has_quorum = |nodes| self.roster.committed.members().has_quorum(nodes);
+        self.nodes().all(agrees) && has_quorum(followers | self.healthy() & self.node_set(keeps_up))
     }
 
     /// The healthy members that are linked to the leader, including itself. The leader's own configuration

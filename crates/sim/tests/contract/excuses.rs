@@ -4,7 +4,7 @@
 //! are off, because it is no Raft.
 
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
+use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::plan::SystemConfig;
@@ -19,6 +19,8 @@ use whitewater_sim::words::HardState;
 struct Bugs {
     never_leads: bool,
     never_answers: bool,
+    /// Whether n2 keeps sending vote requests.
+    campaigns: bool,
     /// The nodes that halt at their first event, as bits.
     halts: u64,
     /// The nodes to which n1 sends nothing.
@@ -41,6 +43,7 @@ impl System for Bugs {
         Ok(Self {
             never_leads: option("never_leads").is_some(),
             never_answers: option("never_answers").is_some(),
+            campaigns: option("campaigns").is_some(),
             halts: option("halts").unwrap_or(0),
             skips: option("skips").unwrap_or(0),
             claims: option("claims"),
@@ -72,18 +75,23 @@ impl Node {
 }
 
 impl Replica for Node {
-    type Message = Vec<Entry>;
+    /// The leader's log, or `None` for a vote request.
+    type Message = Option<Vec<Entry>>;
 
-    fn handle(&mut self, event: Event<'_, Vec<Entry>>, effects: &mut Effects<'_, Self>) {
+    fn handle(&mut self, event: Event<'_, Self::Message>, effects: &mut Effects<'_, Self>) {
         match event {
             _ if self.bugs.halts & self.id.bit() != 0 => effects.halt(),
             Event::Timer(_) if self.leads() => {
                 let peers = (1..3).map(NodeId).filter(|peer| self.bugs.skips & peer.bit() == 0);
-                peers.for_each(|peer| effects.send(peer, &self.log));
+                peers.for_each(|peer| effects.send(peer, &Some(self.log.clone())));
+                effects.set_interval_timer(50 * crate::MS);
+            }
+            Event::Timer(_) if self.bugs.campaigns && self.id == NodeId(1) => {
+                effects.send(NodeId(2), &None);
                 effects.set_interval_timer(50 * crate::MS);
             }
             Event::Message { message, .. } => {
-                message.iter().skip(self.log.len()).for_each(|entry| self.append(*entry, effects));
+                message.iter().flatten().skip(self.log.len()).for_each(|entry| self.append(*entry, effects));
             }
             Event::Request { command, .. } if self.leads() && !self.bugs.never_answers => {
                 self.append(Entry { term: 1, command: Some(command) }, effects);
@@ -93,8 +101,9 @@ impl Replica for Node {
         }
     }
 
-    fn describe(_: &Vec<Entry>) -> MessageInfo {
-        MessageInfo::default()
+    fn describe(message: &Self::Message) -> MessageInfo {
+        let kind = if message.is_some() { Kind::Other } else { Kind::RequestVote };
+        MessageInfo { kind, ..MessageInfo::default() }
     }
 }
 
@@ -201,8 +210,8 @@ fn a_lost_quorum_is_excused_with_the_faults_that_cause_it() {
 #[test]
 fn blocked_elections_do_not_excuse_a_leader_that_needs_none() {
     let no_votes = [r#""drop": { "kind": "request_vote" }"#];
-    stalls(&[NEVER_ANSWERS], &no_votes, "although n1 is connected to a healthy quorum");
-    is_excused(&[NEVER_LEADS], &no_votes, "no quorum of voters {n1 n2 n3}");
+    stalls(&[NEVER_ANSWERS, ("campaigns", 1)], &no_votes, "although n1 is connected to a healthy quorum");
+    is_excused(&[NEVER_LEADS, ("campaigns", 1)], &no_votes, "no quorum of voters {n1 n2 n3}");
 }
 
 #[test]
@@ -229,4 +238,23 @@ fn a_wipe_does_not_excuse_an_unrelated_stall() {
     stalls(&[("skips", 0b010)], &wipe, "do not catch up: n2,");
     // n3 had received nothing, so the wipe destroyed nothing.
     stalls(&[("skips", 0b100)], &wipe, "do not catch up: n3,");
+}
+
+#[test]
+fn an_interception_of_a_kind_that_is_never_sent_is_no_excuse() {
+    for (action, more) in [("drop", ""), ("hold", ""), ("delay", r#", "takes": "10s""#)] {
+        let fault = |kind| format!(r#""{action}": {{ "kind": "{kind}"{more} }}"#);
+        for kind in ["PreVote", "install_snapshot", "request_vote", "append_entries"] {
+            stalls(&[NEVER_LEADS], &[&fault(kind)], "no leader, although n1 n2 n3 are up");
+            stalls(&[("skips", 0b100)], &[&fault(kind)], "do not catch up: n3,");
+        }
+        stalls(&[], &[&fault("PreVote")], "no leader, although n2 n3 are up");
+    }
+}
+
+#[test]
+fn only_a_long_delay_is_an_excuse() {
+    let delay = |takes| format!(r#""delay": {{ "to": "n2", "takes": "{takes}" }}"#);
+    is_excused(&[NEVER_LEADS], &[N3_DOWN, &delay("10s")], "from n1 to n2 are blocked by a long delay");
+    stalls(&[NEVER_LEADS], &[N3_DOWN, &delay("100ms")], "no leader, although n1 n2 are up");
 }

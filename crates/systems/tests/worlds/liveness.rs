@@ -71,3 +71,25 @@ fn an_outage_that_lasts_to_the_end_is_measured_without_a_settle_phase() {
     );
     assert!(verdict.measures[0].1.quantile(100) > Some(2_500_000_000));
 }
+
+#[test]
+fn correct_systems_do_not_stall_under_standing_interceptions() {
+    for (fault, may_be_excused) in [
+        (r#""drop": { "kind": "PreVote" }"#, false),
+        (r#""drop": { "kind": "install_snapshot" }"#, false),
+        (r#""drop": { "kind": "request_vote" }"#, false),
+        (r#""delay": { "kind": "append_entries_reply", "takes": "160ms" }"#, false),
+        (r#""delay": { "to": "n3", "takes": "10s" }"#, true),
+        (r#""delay": { "from": "n3", "takes": "10s" }"#, true),
+        (r#""delay": { "takes": "1s" }"#, true),
+    ] {
+        for system in ["whitewater", "noraft"] {
+            let verdict = run_with(&format!(
+                r#""system": {{ "{system}": {{}} }}, "clients": [{{ "count": 1, "every": "100ms" }}],
+                "timeline": [{{ "at": "1s", "do": {{ {fault} }}, "standing": true }}]"#
+            ));
+            let is_excused = may_be_excused && verdict.excuse().is_some_and(|why| why.contains("long delay"));
+            assert!(verdict.settling == Settling::Settled || is_excused, "{system}, {fault}");
+        }
+    }
+}
