@@ -4,10 +4,10 @@ use crate::json::Env;
 use crate::page::{Flow, Page, Style};
 use crate::subject::quoted;
 use crate::tagged::{Tagged, Titled, document, json_line};
-use crate::words::{counted, grouped, printable};
+use crate::words::{counted, printable};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use whitewater_campaign::explore::{End, Explored, Outcome, left};
+use whitewater_campaign::explore::{End, Explored, Outcome};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_sim::explore::{Bounds, Grain, Reached};
@@ -27,7 +27,7 @@ const NOT_MODELLED: [&str; 7] = [
     "clock drift, and time passing other than before a timeout or heartbeat",
     "numbered timers, ticks beyond --heartbeats, and reconnections",
     "membership changes and leadership transfers",
-    "liveness and protocol invariants",
+    "liveness and protocol invariants other than log_order",
 ];
 
 /// A schedule that was found.
@@ -210,10 +210,14 @@ impl<'a> Report<'a> {
         counted(choices as u64, if counts_changes { "state-changing event" } else { "event" })
     }
 
-    /// What is to come, if it can be guessed.
+    /// A lower bound on the remaining work: the states that were found and not yet visited.
     fn outlook(&self) -> String {
-        let more = left(&self.explored.levels);
-        more.map_or(String::new(), |more| format!("; about {} states remain", rough(more)))
+        let Explored { states, levels, visited, .. } = self.explored;
+        let visited = levels.iter().rev().skip(1).sum::<u64>() + visited;
+        match states.saturating_sub(visited) {
+            0 => String::new(),
+            waiting => format!("; at least {} left to visit", counted(waiting, "state")),
+        }
     }
 }
 
@@ -357,10 +361,4 @@ fn many(count: u8, what: &str) -> String {
         (_, true) => format!("{count} {what}es"),
         (_, false) => format!("{count} {what}s"),
     }
-}
-
-/// A number with two digits that count.
-fn rough(number: u64) -> String {
-    let scale = 10_u64.pow(number.checked_ilog10().unwrap_or(0).saturating_sub(1));
-    grouped(number / scale * scale)
 }

@@ -1,6 +1,7 @@
 //! What reports read like.
 
 mod by_hand;
+mod explored;
 mod forms;
 mod histories;
 mod replayed;
