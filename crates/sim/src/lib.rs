@@ -20,6 +20,7 @@
 //! | conditions that a scenario waits for, and expectations | `world::watch`, [`expectations`] |
 //! | schedules made of choices instead of luck | [`explore`] |
 //! | views of the cluster for explanations and the debugger | [`scene`], [`story`], [`contents`] |
+//! | the trace as typed events | [`decoded`] |
 //!
 //! The crate `whitewater` has the guide to testing your own Raft.
 
@@ -27,6 +28,7 @@ pub mod administered;
 mod clients;
 mod clock;
 pub mod contents;
+pub mod decoded;
 mod digest;
 mod disk;
 mod environment;

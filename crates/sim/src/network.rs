@@ -163,6 +163,11 @@ impl Network {
         true
     }
 
+    /// The cuts in force, oldest first.
+    pub(crate) fn cut_ids(&self) -> impl ExactSizeIterator<Item = u32> {
+        self.cuts.iter().map(|cut| cut.id)
+    }
+
     /// Removes the cut `id`. Returns true if it was still in force.
     pub(crate) fn mend(&mut self, id: u32) -> bool {
         let before = self.cuts.len();

@@ -69,14 +69,15 @@ pub enum What {
     /// The process continued after a pause.
     Resumed,
     /// Links were cut in this shape. `a` and `b` are the nodes that the shape names, as the low and the high bits.
+    /// `term` and `peer` encode the groups and the size of the cluster.
     Partitioned(Shape),
-    /// Links that were cut work again.
+    /// Partition `b` of those in force ended, counted from 1, or all if `b` is 0. `a` stay in force.
     Healed,
     /// `a` messages that were held are on their way again.
     Released,
     /// Act `a` of the timeline, counted from 1, was done.
     Act,
-    /// The settle phase began.
+    /// The settle phase began. `a` partitions stay in force.
     Settling,
     /// The crash tore a record: `a` of its `b` entries can be read, the last one only in part.
     Torn,
@@ -156,7 +157,7 @@ pub enum Shape {
     Ring,
 }
 
-/// One record of the trace.
+/// One record of the trace. [`Record::event`] decodes its details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record {
     /// Virtual time in nanoseconds.
@@ -223,6 +224,11 @@ impl Trace {
             self.records.clear();
         }
         std::mem::replace(&mut self.keep, keep)
+    }
+
+    /// Returns true if records are kept.
+    pub(crate) fn is_on(&self) -> bool {
+        self.keep != Keep::Nothing
     }
 
     /// Adds a record of something that happened at `at`.

@@ -3,9 +3,10 @@
 //! What a step does, and whether it violates a property, can depend on this history as well as on the node.
 //! So its fingerprint is part of every state, and of the key under which a step is cached.
 
+use crate::decoded::TraceEvent;
 use crate::environment::Environment;
 use crate::explore::fingerprint;
-use crate::trace::{Record, What};
+use crate::trace::Record;
 use whitewater_check::observe::Role;
 
 /// How far schedules got. Each field is the maximum over single schedules.
@@ -47,17 +48,20 @@ impl Ledger {
     /// Adds the step that is in the trace. `cause` identifies it if the system has no fingerprints.
     pub(super) fn record(&mut self, environment: &Environment, cause: Option<u64>) {
         let Environment { trace, checks, states, .. } = environment;
-        for &Record { what, term, a, b, .. } in trace.records() {
-            self.reached.elections += u64::from(what == What::Became(Role::Leader));
-            self.reached.acknowledged += u64::from(what == What::Answered);
-            if matches!(what, What::Asked | What::Answered) {
-                self.client = fingerprint(&(self.client, a, b));
-            } else if what == What::Committed && u64::from(b) > self.reached.commits {
+        for event in trace.records().iter().map(Record::event) {
+            self.reached.elections +=
+                u64::from(matches!(event, TraceEvent::Became { role: Role::Leader, .. }));
+            self.reached.acknowledged += u64::from(matches!(event, TraceEvent::Answered { .. }));
+            if let TraceEvent::Asked { request } | TraceEvent::Answered { request } = event {
+                self.client = fingerprint(&(self.client, request));
+            } else if let TraceEvent::Committed { term, commit_index, .. } = event
+                && u64::from(commit_index) > self.reached.commits
+            {
                 // A sum, so that committing two entries at once equals committing them one by one.
                 let weight = |index: u64| fingerprint(&(term, index));
-                let added = weight(u64::from(b)).wrapping_sub(weight(self.reached.commits));
+                let added = weight(u64::from(commit_index)).wrapping_sub(weight(self.reached.commits));
                 self.commits = self.commits.wrapping_add(added);
-                self.reached.commits = u64::from(b);
+                self.reached.commits = u64::from(commit_index);
             }
         }
         let answers = checks.history().operations().filter_map(|operation| operation.answer);

@@ -184,8 +184,10 @@ impl<S: System> Trial<S> {
         let time = observe::take_clock_read(world).then(|| clock.shows(0));
         self.reads_clock |= time.is_some();
         let records = world.environment.trace.records();
-        let command =
-            records.iter().find(|record| record.what == What::Asked).map(|asked| (asked.a, asked.b));
+        let command = records
+            .iter()
+            .find(|record| record.what == What::Asked)
+            .and_then(|asked| asked.event().request());
         let cause = fingerprint(&(self.nodes[id.slot()].print, input, command, time));
         let (mut facts, records) = (Vec::new(), records.len());
         self.nodes[id.slot()] = observe::node(world, id, cause, &mut facts);

@@ -4,6 +4,7 @@
 //! each act does. If it lasts or has several parts, a [`Sequel`] says what follows.
 
 use crate::chance::{Key, between};
+use crate::decoded::Partition;
 use crate::disk::Condition;
 use crate::intercept::{Held, Interceptor};
 use crate::network::{bridged, grouped, isolated, ring};
@@ -13,7 +14,7 @@ use crate::queue::event::Scheduled;
 use crate::replica::System;
 use crate::trace::{Detail, Shape, What};
 use crate::world::World;
-use whitewater_check::types::{Nanos, NodeId};
+use whitewater_check::types::{At, Nanos, NodeId};
 
 /// What follows an act later: its end, or its next part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -201,16 +202,13 @@ impl<S: System> World<S> {
             Act::Pause(_) => sequel = self.hit_each(nodes, Sequel::Resume(nodes), Self::pause),
             Act::Resume(_) => self.resume(nodes),
             Act::Isolate(_, direction) => sequel = self.isolate(nodes, *direction)?,
-            Act::Partition(groups) => {
-                let named = groups.iter().fold(0, |all, group| all | group);
-                sequel = self.cut(Shape::Groups, named, grouped(groups))?;
-            }
+            Act::Partition(groups) => sequel = self.cut(Shape::Groups, groups, grouped(groups))?,
             Act::Bridge(_) => {
                 let bridge = NodeId(nodes.trailing_zeros() as u8);
                 let reaches = bridged(bridge, usize::from(self.plan.nodes));
-                sequel = self.cut(Shape::Bridge, bridge.bit(), reaches)?;
+                sequel = self.cut(Shape::Bridge, &[bridge.bit()], reaches)?;
             }
-            Act::Ring => sequel = self.cut(Shape::Ring, 0, ring(usize::from(self.plan.nodes)))?,
+            Act::Ring => sequel = self.cut(Shape::Ring, &[], ring(usize::from(self.plan.nodes)))?,
             Act::Heal => {
                 self.environment.network.heal(&[]);
                 self.environment.note_cluster(What::Healed, 0, 0);
@@ -267,28 +265,48 @@ impl<S: System> World<S> {
             Direction::In => Shape::Deaf,
             Direction::Out => Shape::Mute,
         };
-        self.cut(shape, nodes, isolated(nodes, direction))
+        self.cut(shape, &[nodes], isolated(nodes, direction))
     }
 
-    /// Cuts links. Returns `None` if there is no link to cut.
+    /// Cuts links around the `named` groups of nodes. Returns `None` if there is no link to cut.
     pub(crate) fn cut(
         &mut self,
         shape: Shape,
-        nodes: u64,
+        named: &[u64],
         reaches: impl Fn(NodeId) -> u64,
     ) -> Option<Sequel> {
         let id = self.nemesis.next_id();
         if !self.environment.network.cut(id, reaches) {
             return None;
         }
-        self.environment.note_cluster(What::Partitioned(shape), nodes & 0xffff_ffff, nodes >> 32);
+        if self.environment.trace.is_on() {
+            let at = At { time: self.environment.now, step: self.environment.steps, node: NodeId(0) };
+            for detail in Partition::encode(named, self.plan.nodes) {
+                self.environment.trace.note(at, What::Partitioned(shape), detail);
+            }
+        }
         Some(Sequel::Mend(id))
     }
 
     fn mend(&mut self, id: u32) {
-        if self.environment.network.mend(id) {
-            self.environment.note_cluster(What::Healed, 0, 0);
+        let network = &mut self.environment.network;
+        let older = network.cut_ids().take_while(|cut| *cut != id).count();
+        if network.mend(id) {
+            let remaining = network.cut_ids().len();
+            self.environment.note_cluster(What::Healed, remaining as u64, older as u64 + 1);
         }
+    }
+
+    /// Ends every cut but the standing ones, for the settle phase. Returns how many stay in force.
+    pub(crate) fn mend_all_but(&mut self, standing: &[u32]) -> usize {
+        // The record of the settle phase can say that all cuts end, but not which of them.
+        if self.environment.trace.is_on() && !standing.is_empty() {
+            let ending: Vec<u32> =
+                self.environment.network.cut_ids().filter(|id| !standing.contains(id)).collect();
+            ending.into_iter().for_each(|id| self.mend(id));
+        }
+        self.environment.network.heal(standing);
+        self.environment.network.cut_ids().len()
     }
 
     /// Holds what nodes send or receive, or both, including messages that are already on their way.
@@ -338,7 +356,7 @@ impl<S: System> World<S> {
         if now >= until || self.settle.is_some() {
             return;
         }
-        let cut = self.cut(Shape::Isolated, nodes, isolated(nodes, Direction::Both));
+        let cut = self.cut(Shape::Isolated, &[nodes], isolated(nodes, Direction::Both));
         if let Some(mend) = cut {
             self.tell(Act::Isolate(Target::Nodes(nodes), Direction::Both), Some(every.min(until - now)));
             self.later(every.min(until - now), mend);

@@ -4,6 +4,7 @@
 //! A correct cluster may also need many steps at one instant if nothing takes any time. So the limit depends on the
 //! work that waits: each entry and each event may take a round trip with every node.
 
+use crate::decoded::TraceEvent;
 use crate::replica::System;
 use crate::trace::{Keep, Record, What};
 use crate::world::World;
@@ -104,8 +105,10 @@ fn event(record: &Record) -> Option<String> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these kinds of record begin a step")]
     Some(match record.what {
         What::ElectionTimeout => format!("the election timer of {node} runs out"),
-        What::Interval if record.a == 0 => format!("the interval timer of {node} runs out"),
-        What::Interval => format!("timer {} of {node} runs out", record.a - 1),
+        What::Interval => match record.event() {
+            TraceEvent::Interval { timer: Some(timer) } => format!("timer {timer} of {node} runs out"),
+            _ => format!("the interval timer of {node} runs out"),
+        },
         What::Received(Kind::Other) => format!("{node} gets a message from {peer}"),
         What::Received(kind) => format!("{node} gets {} from {peer}", kind.name()),
         What::Requested => format!("a client asks {node}"),

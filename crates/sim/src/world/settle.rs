@@ -111,9 +111,9 @@ impl<S: System> World<S> {
         environment.gauges.rest(environment.now, environment.clients.answers());
         environment.clients.close();
         environment.network.calm();
-        environment.network.heal(&standing.cuts);
+        let remaining = self.mend_all_but(&standing.cuts);
         self.let_go(|interceptor| interceptor.end_all_but(&standing.interceptions));
-        self.environment.note_cluster(What::Settling, 0, 0);
+        self.environment.note_cluster(What::Settling, remaining as u64, 0);
         self.ask_anew(Stage::Recovered);
         self.recover(&standing);
     }

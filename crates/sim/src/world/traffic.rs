@@ -88,7 +88,7 @@ impl<S: System> World<S> {
     /// Splits the cluster into two halves.
     fn halve(&mut self, lasts: Option<Nanos>, luck: Key) -> Option<Sequel> {
         let half = draw_some(self.node_set(|_| true), self.plan.nodes / 2, luck);
-        let sequel = self.cut(Shape::Groups, half, grouped(&[half]))?;
+        let sequel = self.cut(Shape::Groups, &[half], grouped(&[half]))?;
         self.tell(Act::Partition(vec![half]), lasts);
         Some(sequel)
     }
