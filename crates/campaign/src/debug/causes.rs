@@ -5,6 +5,7 @@ use crate::film::tape::is_sent;
 use crate::steps;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Nanos, NodeId};
+use whitewater_sim::decoded::RequestId;
 use whitewater_sim::scene::Flight;
 use whitewater_sim::trace::{Record, What};
 
@@ -58,7 +59,8 @@ pub struct Pending {
 pub(crate) fn pending(trace: &[Record]) -> Vec<Pending> {
     let mut waiting: BTreeMap<(u32, u32), Pending> = BTreeMap::new();
     for record in trace {
-        let Record { a: client, b: serial, time: since, node, .. } = *record;
+        let Some(RequestId { client, serial, .. }) = record.event().request() else { continue };
+        let Record { time: since, node, .. } = *record;
         if record.what == What::Asked {
             waiting.insert((client, serial), Pending { client, serial, since, node, asked: 1 });
         } else if record.what == What::Answered {

@@ -10,6 +10,7 @@ use crate::debug::recording::record;
 use crate::debug::{Answer, Debugger};
 use crate::film::tape::left;
 use whitewater_check::types::Nanos;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::plan::{Act, Due, Interference, MessagePick, Plan, TimelineAct};
 use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::{Record, What};
@@ -31,7 +32,7 @@ impl Debugger {
         let at = self.moment().time + 1;
         self.edit(act.clone(), at, lasts, |debugger| {
             let number = debugger.plan.timeline.len() as u32;
-            let is_it = |record: &Record| (record.what, record.a, record.time) == (What::Act, number, at);
+            let is_it = |record: &Record| record.time == at && record.event() == TraceEvent::Act { number };
             let trace = &debugger.recording.verdict.trace;
             let place = trace.iter().position(is_it)?;
             let comes_of_it = |record: &Record| record.time == at && record.what != What::Act;

@@ -8,7 +8,7 @@ use crate::steps;
 use std::collections::{BTreeMap, VecDeque};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
-use whitewater_sim::administered::Administered;
+use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, What};
 
 pub use crate::steps::begins_step;
@@ -112,21 +112,22 @@ impl Tape {
     }
 }
 
-/// What identifies a message: the step that sent it, sender, receiver, kind, term and two values of its content.
-type Key = (u32, NodeId, NodeId, Kind, u32, u32, u32);
+/// What identifies a message: the step that sent it, sender, receiver, kind, term and payload.
+type Key = (u32, NodeId, NodeId, Kind, u32, Option<Payload>);
 
 fn key(record: &Record, kind: Kind, leaves: bool) -> Key {
-    let Record { node, peer, step, cause, term, a, b, .. } = *record;
+    let Record { node, peer, step, cause, term, .. } = *record;
+    let payload = record.event().payload();
     match leaves {
-        true => (step, node, peer, kind, term, a, b),
-        false => (cause, peer, node, kind, term, a, b),
+        true => (step, node, peer, kind, term, payload),
+        false => (cause, peer, node, kind, term, payload),
     }
 }
 
 /// Returns true if both records are about the same message.
 fn is_of(sent: &Record, arrival: &Record) -> bool {
     let ends = sent.node == arrival.peer && sent.peer == arrival.node;
-    ends && (sent.term, sent.a, sent.b) == (arrival.term, arrival.a, arrival.b)
+    ends && (sent.term, sent.event().payload()) == (arrival.term, arrival.event().payload())
 }
 
 /// The kind of the message that a record says was sent, and true if it can arrive. `None` for other records.
@@ -144,7 +145,7 @@ pub fn left(what: What) -> Option<(Kind, bool)> {
 /// not such a message.
 #[must_use]
 pub fn is_sent(record: &Record) -> bool {
-    left(record.what).is_some() && Administered::of(record).is_none()
+    left(record.what).is_some() && record.event().message().is_some()
 }
 
 /// The kind of the message that a record says has arrived. `None` for other records.

@@ -6,13 +6,14 @@ use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice};
 use crate::why::words::{entry, list};
 use whitewater_check::types::{Index, NodeId};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, What};
 
 impl Slice<'_> {
     pub(super) fn applied(&mut self, node: NodeId, index: Index, until: Moment) {
         let film = self.film;
         let own = |record: &Record| record.node == node && record.what == What::Applied;
-        let here = |record: &Record| own(record) && Index::from(record.term) == index;
+        let here = |record: &Record| own(record) && record.event().log_index() == index;
         let found = self
             .records(0, film.noted(until).max(self.end_of_trace(until)))
             .rfind(|(_, record)| here(record));
@@ -51,8 +52,8 @@ impl Slice<'_> {
         let Received { node, leader, term, previous, reaches, sent, before, .. } = received;
         let Some(own) = self.film.entry(node, index, before) else { return false };
         let theirs = self.film.entry(leader, index, sent);
-        let named = own.command.map_or((0, 0), |command| (command.client() + 1, command.serial()));
-        let is_own = named == (applied.a, u64::from(applied.b));
+        let applied = applied.event();
+        let is_own = own.command.map_or(applied.request().is_none(), |command| applied.is_about(command));
         let known = index <= previous || index <= self.film.frame(node, before).commit_index;
         if !is_own || known || theirs.is_some_and(|theirs| theirs.command == own.command) {
             return false;
@@ -81,13 +82,16 @@ impl Slice<'_> {
     /// Returns true if the first entry that a process applied does not directly follow what it restored from a
     /// snapshot.
     fn skips(&self, node: NodeId, since: usize, place: usize, first: &Record) -> bool {
-        Index::from(first.term) > self.restored_before(node, since, place) + 1
+        first.event().log_index() > self.restored_before(node, since, place) + 1
     }
 
     /// Reports that the process that started at `since` skipped entries when it applied its first entry at `place`.
     fn begins_too_late(&mut self, since: usize, place: usize, first: &Record) {
-        let (node, index) = (first.node, Index::from(first.term));
-        let snapshot = self.records(since, since + 1).next().map_or(0, |(_, start)| start.b);
+        let (node, index) = (first.node, first.event().log_index());
+        let snapshot = match self.film.tape().records().get(since).map(Record::event) {
+            Some(TraceEvent::Started { snapshot_index, .. }) => snapshot_index,
+            _ => 0,
+        };
         let restored = self.restored_before(node, since, place);
         let skipped = format!("[{}] to [{}]", restored + 1, index - 1);
         if restored == 0 && snapshot > 0 {

@@ -250,11 +250,12 @@ impl Slice<'_> {
         let knew = evidence.iter().any(|one| by(one, |then| matches!(then, Effect::SameState(_))).is_some());
         let Some((node, index, command)) = changed.filter(|_| knew) else { return };
         let first = |record: &Record| {
-            let same = (record.a, u64::from(record.b)) == (command.client() + 1, command.serial());
-            record.what == What::Applied && same && Index::from(record.term) < index
+            record.what == What::Applied
+                && record.event().is_about(command)
+                && record.event().log_index() < index
         };
         if let Some((_, record)) = self.records(0, usize::MAX).find(|(_, record)| first(record)) {
-            self.twice(command, (Index::from(record.term), record.node), (index, node), true);
+            self.twice(command, (record.event().log_index(), record.node), (index, node), true);
         }
     }
 
@@ -382,7 +383,7 @@ impl Slice<'_> {
         };
         let moment = self.film.end_of(record.step, node);
         let frame = self.film.frame(node, moment);
-        let (has, stored) = (frame.last_index, Index::from(record.a));
+        let (has, stored) = (frame.last_index, record.event().log_index());
         let text = if frame.term > frame.stored_term {
             format!("{node} starts in term {}, and its disk holds term {}", frame.term, frame.stored_term)
         } else if has > stored && self.film.stored(node, has, moment).is_none() {

@@ -6,6 +6,8 @@ use crate::why::words::{asked, found, nodes};
 use crate::why::{LONGEST, Line};
 use whitewater_check::finding::Finding;
 use whitewater_check::types::NodeId;
+use whitewater_sim::decoded::{Partition, TraceEvent};
+use whitewater_sim::text::names;
 use whitewater_sim::trace::{DiskState, Record, Shape, What};
 
 /// The largest number of lines about faults.
@@ -54,8 +56,10 @@ impl Slice<'_> {
         let node = finding.at.node;
         let crash =
             self.records(0, until).rfind(|(_, record)| record.node == node && record.what == What::Crashed);
-        if let Some((place, record)) = crash {
-            let text = format!("{node} crashes, and {} of its writes are lost", record.b);
+        if let Some((place, record)) = crash
+            && let TraceEvent::Crashed { lost, .. } = record.event()
+        {
+            let text = format!("{node} crashes, and {lost} of its writes are lost");
             self.tell_of(80, place, "", text);
         }
     }
@@ -75,7 +79,10 @@ impl Slice<'_> {
                     format!("{} starts in term {} with {}", record.node, record.term, found(record))
                 }
                 What::ElectionTimeout => format!("{}'s election timer runs out", record.node),
-                What::Requested => format!("a client asks {} for c{}#{}", record.node, record.a, record.b),
+                What::Requested => {
+                    let Some(request) = record.event().request() else { return };
+                    format!("a client asks {} for {request}", record.node)
+                }
                 What::Failed => format!("a write or sync of {} fails", record.node),
                 _ => return,
             };
@@ -89,22 +96,18 @@ impl Slice<'_> {
 fn fault(record: &Record, concerned: u64) -> Option<String> {
     let node = record.node;
     let is = |node: NodeId| concerned & node.bit() != 0;
-    let set = u64::from(record.b) << 32 | u64::from(record.a);
-    let text = match record.what {
-        What::Crashed if is(node) && record.a > 0 && record.b > 0 => {
-            format!(
-                "{node} crashes; {} of its writes that were not synced survive, {} are lost",
-                record.a, record.b
-            )
+    let text = match record.event() {
+        TraceEvent::Crashed { survived: survived @ 1.., lost: lost @ 1.. } if is(node) => {
+            format!("{node} crashes; {survived} of its writes that were not synced survive, {lost} are lost")
         }
-        What::Crashed if is(node) => format!("{node} crashes"),
-        What::Started if is(node) && record.time > 0 => {
-            format!("{node} starts again, in term {} and with {}", record.term, found(record))
+        TraceEvent::Crashed { .. } if is(node) => format!("{node} crashes"),
+        TraceEvent::Started { term, .. } if is(node) && record.time > 0 => {
+            format!("{node} starts again, in term {term} and with {}", found(record))
         }
-        What::Halted if is(node) => format!("{node} gives up and stops"),
-        What::Paused if is(node) => format!("{node} is paused"),
-        What::Disk(state) if is(node) => format!("the disk of {node} {}", disk(state)?),
-        What::Partitioned(shape) => cut(shape, set),
+        TraceEvent::Halted if is(node) => format!("{node} gives up and stops"),
+        TraceEvent::Paused if is(node) => format!("{node} is paused"),
+        TraceEvent::Disk { state } if is(node) => format!("the disk of {node} {}", disk(state)?),
+        TraceEvent::Partitioned { partition } => cut(partition),
         _ => return None,
     };
     Some(text)
@@ -121,12 +124,16 @@ fn disk(state: DiskState) -> Option<&'static str> {
     }
 }
 
-fn cut(shape: Shape, set: u64) -> String {
-    match shape {
+fn cut(partition: Partition) -> String {
+    let set = partition.nodes;
+    match partition.shape {
         Shape::Isolated => format!("{} cut off", is_or_are(set)),
         Shape::Deaf => format!("from now on no message reaches {}", nodes(set)),
         Shape::Mute => format!("from now on no message from {} arrives", nodes(set)),
-        Shape::Groups => "the cluster is split".to_owned(),
+        Shape::Groups => {
+            let groups: Vec<String> = partition.groups().into_iter().map(names).collect();
+            format!("the cluster is split into {}", groups.join(" | "))
+        }
         Shape::Bridge => format!("two halves of the cluster meet only at {}", nodes(set)),
         Shape::Ring => "every node reaches its neighbours only".to_owned(),
     }

@@ -14,9 +14,7 @@ use whitewater_sim::trace::{Record, What};
 
 impl Slice<'_> {
     pub(super) fn answered(&mut self, command: Command) {
-        let is = |record: &Record, what: What| {
-            record.what == what && record.a == command.client() + 1 && u64::from(record.b) == command.serial()
-        };
+        let is = |record: &Record, what: What| record.what == what && record.event().is_about(command);
         let answered = self.records(0, usize::MAX).find(|(_, record)| is(record, What::Answered));
         let until = answered.map_or(usize::MAX, |(place, _)| place);
         let by = |record: &Record| answered.is_none_or(|(_, answered)| answered.node == record.node);
@@ -45,7 +43,7 @@ impl Slice<'_> {
 
     /// A node has answered a client.
     fn said(&mut self, command: Command, place: usize, said: &Record) {
-        let (node, index) = (said.node, Index::from(said.term));
+        let (node, index) = (said.node, said.event().log_index());
         let moment = self.film.end_of(said.step, node);
         let frame = self.film.frame(node, moment);
         let what = self.operation(command);
@@ -55,8 +53,8 @@ impl Slice<'_> {
             return self.read(command, place, said);
         }
         let applied = self.records(0, place).any(|(_, record)| {
-            let same = record.a == said.a && record.b == said.b;
-            record.node == node && record.what == What::Applied && same && Index::from(record.term) <= index
+            let same = record.event().request() == said.event().request();
+            record.node == node && record.what == What::Applied && same && record.event().log_index() <= index
         });
         if frame.up && !applied && frame.commit_index < index {
             let text = format!(
@@ -73,7 +71,7 @@ impl Slice<'_> {
 
     /// A node has answered a read from its own state.
     fn read(&mut self, command: Command, place: usize, said: &Record) {
-        let (node, index) = (said.node, said.term);
+        let (node, index) = (said.node, said.event().log_index());
         let before = self.film.before(place);
         let frame = self.film.frame(node, before);
         let what = self.operation(command);
@@ -150,7 +148,7 @@ impl Slice<'_> {
     /// The nodes that have answered a question which a leader has asked in its term since the command last reached it.
     fn heard(&self, node: NodeId, term: Term, command: Command, place: usize) -> u64 {
         let asked = |record: &Record| {
-            let same = record.a == command.client() + 1 && u64::from(record.b) == command.serial();
+            let same = record.event().is_about(command);
             record.node == node && record.what == What::Requested && same
         };
         let since =
@@ -178,12 +176,11 @@ impl Slice<'_> {
         second: (Index, NodeId),
         changes: bool,
     ) {
-        let is =
-            |record: &Record| record.a == command.client() + 1 && u64::from(record.b) == command.serial();
+        let is = |record: &Record| record.event().is_about(command);
         let applied = |record: &Record, (index, node): (Index, NodeId)| {
             record.what == What::Applied
                 && is(record)
-                && (Index::from(record.term), record.node) == (index, node)
+                && (record.event().log_index(), record.node) == (index, node)
         };
         let once = self.records(0, usize::MAX).find(|(_, record)| applied(record, first));
         // The node may have applied the same entry in an earlier life, which is correct.

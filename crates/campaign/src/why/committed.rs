@@ -110,17 +110,18 @@ impl Slice<'_> {
     fn acknowledged(&self, node: NodeId, term: Term, moment: Moment) -> Vec<Acknowledged> {
         let mut highest: Vec<Acknowledged> = Vec::new();
         for (place, record) in self.records(0, self.film.noted(moment)) {
-            let reply = record.what == What::Received(Kind::AppendEntriesReply) && record.b == 1;
+            let reply =
+                record.what == What::Received(Kind::AppendEntriesReply) && record.granted() == Some(true);
             // A peer cannot hold more of the leader's log than the log contains.
             let last = || self.film.frame(node, self.film.before(place)).last_index;
             if record.node != node
                 || !reply
                 || Term::from(record.term) != term
-                || Index::from(record.a) > last()
+                || record.event().log_index() > last()
             {
                 continue;
             }
-            let new = Acknowledged { by: record.peer, index: Index::from(record.a), arrived: place };
+            let new = Acknowledged { by: record.peer, index: record.event().log_index(), arrived: place };
             match highest.iter_mut().find(|one| one.by == new.by) {
                 Some(one) if new.index > one.index => *one = new,
                 Some(_) => {}
@@ -271,7 +272,7 @@ impl Slice<'_> {
         let received = self.received(place);
         let broken = received.is_some_and(|received| self.judge(&received));
         let Some((_, sent)) = self.sent_at(place) else { return };
-        let reaches = Index::from(record.a) + Index::from(record.b);
+        let reaches = record.event().log_index();
         let theirs = self.film.entry(leader, index, sent);
         let alive = self.film.frame(leader, sent).up;
         let differs = alive && theirs != Some(held);

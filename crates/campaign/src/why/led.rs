@@ -72,7 +72,7 @@ impl Slice<'_> {
             }
             let (peer, of) = (record.peer, Term::from(record.term));
             let again = ballot.granted.iter().any(|(voter, _)| *voter == peer);
-            match (record.b == 1, of == term) {
+            match (record.granted() == Some(true), of == term) {
                 (true, true) if again => ballot.odd.push(format!("{peer}'s vote a second time")),
                 (true, true) => ballot.granted.push((peer, place)),
                 (true, false) => ballot.odd.push(format!("{peer}'s vote of term {of}")),
@@ -254,7 +254,7 @@ impl Slice<'_> {
             }
             let candidate = match left(record.what) {
                 Some((Kind::RequestVote, _)) => voter,
-                Some((Kind::RequestVoteReply, _)) if record.b == 1 => record.peer,
+                Some((Kind::RequestVoteReply, _)) if record.granted() == Some(true) => record.peer,
                 _ => continue,
             };
             let votes = all.entry((voter, term)).or_default();

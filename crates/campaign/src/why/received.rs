@@ -9,6 +9,7 @@ use crate::why::slice::Slice;
 use crate::why::words::{entry, place as in_place};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
+use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::What;
 
 /// An AppendEntries that arrived, and the facts about the step that it began.
@@ -53,6 +54,7 @@ impl Slice<'_> {
         if record.what != What::Received(Kind::AppendEntries) {
             return None;
         }
+        let Payload::AppendEntries { prev_log_index, .. } = record.event().payload()? else { return None };
         let sent_at = tape.sender(place)?;
         let answers = |what: What| what == What::Sent(Kind::AppendEntriesReply);
         let answer =
@@ -61,14 +63,14 @@ impl Slice<'_> {
             node: record.node,
             leader: record.peer,
             term: Term::from(record.term),
-            previous: Index::from(record.a),
-            reaches: Index::from(record.a) + Index::from(record.b),
+            previous: Index::from(prev_log_index),
+            reaches: record.event().log_index(),
             sent: self.film.end_of(tape.records()[sent_at].step, record.peer),
             moment: self.film.end_of(record.step, record.node),
             before: self.film.before(place),
             sent_at,
             place,
-            answer: answer.and_then(|(_, sent)| Some((sent.granted()?, Index::from(sent.a)))),
+            answer: answer.and_then(|(_, sent)| Some((sent.granted()?, sent.event().log_index()))),
         })
     }
 
@@ -87,7 +89,7 @@ impl Slice<'_> {
     pub(super) fn judge_first(&mut self, node: NodeId, index: Index, (from, to): (Moment, Moment)) -> bool {
         for moment in from..=to {
             let Some((place, record)) = self.film.event(node, moment) else { continue };
-            let reaches = Index::from(record.a) + Index::from(record.b);
+            let reaches = record.event().log_index();
             let is_it = record.what == What::Received(Kind::AppendEntries) && reaches >= index;
             if let Some(received) = self.received(place).filter(|_| is_it)
                 && self.judge(&received)

@@ -8,6 +8,7 @@ use crate::why::words::{entry, place as in_place};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
+use whitewater_sim::decoded::{Payload, TraceEvent};
 use whitewater_sim::trace::{Record, What};
 
 /// Returns true if this message says how many pieces of a snapshot have arrived.
@@ -19,7 +20,7 @@ impl Slice<'_> {
     /// The node holds an entry because it installed the snapshot of another node.
     pub(super) fn covered(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment, place: usize) {
         let record = &self.film.tape().records()[place];
-        let (leader, term, reaches) = (record.peer, Term::from(record.term), Index::from(record.a));
+        let (leader, term, reaches) = (record.peer, Term::from(record.term), record.event().log_index());
         self.heeds(node, place, moment);
         if index > reaches {
             return self.keeps_behind(node, index, held, moment, place);
@@ -50,7 +51,7 @@ impl Slice<'_> {
     /// Entries after a snapshot may stay only if the log contains the last entry of the snapshot.
     fn keeps_behind(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment, place: usize) {
         let record = &self.film.tape().records()[place];
-        let (leader, reaches) = (record.peer, Index::from(record.a));
+        let (leader, reaches) = (record.peer, record.event().log_index());
         let before = self.film.entry(node, reaches, moment.saturating_sub(1));
         let now = self.film.entry(node, reaches, moment);
         let text = format!(
@@ -73,7 +74,7 @@ impl Slice<'_> {
     ) {
         let film = self.film;
         let record = &film.tape().records()[place];
-        let (leader, term, reaches) = (record.peer, Term::from(record.term), Index::from(record.a));
+        let (leader, term, reaches) = (record.peer, Term::from(record.term), record.event().log_index());
         self.heeds(node, place, moment);
         let before = moment.saturating_sub(1);
         let what =
@@ -94,7 +95,7 @@ impl Slice<'_> {
     /// The state machine of the node was restored from a snapshot up to the index.
     pub(super) fn restored(&mut self, node: NodeId, index: Index, until: Moment) {
         let is = |record: &Record| {
-            record.node == node && record.what == What::Restored && Index::from(record.a) == index
+            record.node == node && record.what == What::Restored && record.event().log_index() == index
         };
         let end = self.film.noted(until).max(self.end_of_trace(until));
         let Some((place, record)) = self.records(0, end).rfind(|(_, record)| is(record)) else { return };
@@ -102,7 +103,7 @@ impl Slice<'_> {
         let is_message = |event: &Record| arrived(event.what).is_some() && Administered::of(event).is_none();
         let from = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
         let whose = from.map_or("its own".to_owned(), |from| format!("that of {from}"));
-        let state = Index::from(record.b);
+        let state = state_index(record);
         let mut text = format!("{node} restores a snapshot up to [{index}], {whose}");
         if state != index {
             text += &format!(", and the state in it is that after [{state}]");
@@ -119,14 +120,15 @@ impl Slice<'_> {
     }
 
     fn taken_by(&mut self, node: NodeId, index: Index, until: usize) {
-        let taken = |record: &Record| record.what == What::WroteSnapshot && Index::from(record.a) == index;
+        let taken =
+            |record: &Record| record.what == What::WroteSnapshot && record.event().log_index() == index;
         let own = |record: &Record| taken(record) && record.node == node;
-        let wrong = |record: &Record| own(record) && record.a != record.b;
+        let wrong = |record: &Record| own(record) && state_index(record) != index;
         let last = |is: &dyn Fn(&Record) -> bool| self.records(0, until).rfind(|(_, record)| is(record));
         let Some((place, record)) = last(&wrong).or_else(|| last(&own)).or_else(|| last(&taken)) else {
             return;
         };
-        let (node, state) = (record.node, Index::from(record.b));
+        let (node, state) = (record.node, state_index(record));
         let event = self.film.tape().event(record.step);
         let event = event.filter(|(_, event)| event.what == What::Received(Kind::InstallSnapshot));
         let (received, from) = event.unzip();
@@ -146,7 +148,7 @@ impl Slice<'_> {
             return self.accuse_at(place, "figure 13", text);
         }
         self.tell_of(110, place, "§7", text);
-        let wrong = |record: &Record| taken(record) && record.node == sender && record.a != record.b;
+        let wrong = |record: &Record| taken(record) && record.node == sender && state_index(record) != index;
         let sent = self.film.tape().sender(event);
         match (self.records(0, place).any(|(_, record)| wrong(record)), sent) {
             (true, _) => self.taken_by(sender, index, place),
@@ -164,11 +166,14 @@ impl Slice<'_> {
     /// last piece of another.
     fn began_with(&self, node: NodeId, index: Index, last_piece: usize) -> Option<NodeId> {
         let own = |record: &Record| record.node == node;
-        let is_piece = |record: &Record| record.what == What::Received(Kind::InstallSnapshot) && record.b > 0;
+        let is_piece = |record: &Record| {
+            record.what == What::Received(Kind::InstallSnapshot)
+                && matches!(record.event().payload(), Some(Payload::InstallSnapshot { piece: 1.., .. }))
+        };
         let started =
             self.records(0, last_piece).rfind(|(_, record)| own(record) && record.what == What::Started);
         let since = started.map_or(0, |(place, _)| place);
-        let first = |record: &Record| own(record) && is_piece(record) && Index::from(record.a) == index;
+        let first = |record: &Record| own(record) && is_piece(record) && record.event().log_index() == index;
         let is_last_piece = is_piece(&self.film.tape().records()[last_piece]);
         let begun = self.records(since, last_piece).find(|(_, record)| is_last_piece && first(record));
         begun.map(|(_, record)| record.peer)
@@ -179,18 +184,19 @@ impl Slice<'_> {
     pub(super) fn sends_snapshot(&mut self, leader: NodeId, peer: NodeId) {
         let way = |record: &Record, from, to| is_sent(record) && (record.node, record.peer) == (from, to);
         let last = self.records(0, usize::MAX).rfind(|(_, record)| way(record, leader, peer));
-        let kind = |record: &Record| left(record.what).map(|(kind, _)| kind);
-        let Some((place, sent)) = last.filter(|(_, sent)| kind(sent) == Some(Kind::InstallSnapshot)) else {
-            return;
-        };
+        let Some((place, sent)) = last else { return };
+        let Some(Payload::InstallSnapshot { last_index, piece }) = sent.event().payload() else { return };
         let replies =
-            |record: &Record| way(record, peer, leader) && is_piece_reply(record) && record.a == sent.a;
-        let reply = self.records(0, place).rfind(|(_, record)| replies(record));
-        match reply.filter(|(_, reply)| reply.b + 1 < sent.b) {
-            Some((_, reply)) => {
+            self.records(0, place).filter(|(_, record)| way(record, peer, leader) && is_piece_reply(record));
+        let held = replies.rev().find_map(|(_, reply)| match reply.event().payload() {
+            Some(Payload::Other { index, count }) if index == last_index => Some(count),
+            _ => None,
+        });
+        match held.filter(|held| held + 1 < piece) {
+            Some(held) => {
                 let text = format!(
-                    "{leader} sends {peer} piece {} of its snapshot up to [{}], although {peer} has said that it has {}",
-                    sent.b, sent.a, reply.b
+                    "{leader} sends {peer} piece {piece} of its snapshot up to [{last_index}], \
+                     although {peer} has said that it has {held}"
                 );
                 self.accuse_at(place, "figure 13", text);
             }
@@ -199,7 +205,7 @@ impl Slice<'_> {
                     130,
                     place,
                     "§7",
-                    format!("{leader} sends {peer} its snapshot up to [{}]", sent.a),
+                    format!("{leader} sends {peer} its snapshot up to [{last_index}]"),
                 );
             }
         }
@@ -209,13 +215,22 @@ impl Slice<'_> {
     fn had_applied(&self, node: NodeId, sent: usize) -> Index {
         let applied = |record: &Record| record.node == node && record.what == What::Applied;
         let last = self.records(0, sent).rfind(|(_, record)| applied(record));
-        last.map_or(0, |(_, record)| Index::from(record.term))
+        last.map_or(0, |(_, record)| record.event().log_index())
     }
 
     /// The last index that a process restored from a snapshot, between its start at `since` and `place`.
     pub(super) fn restored_before(&self, node: NodeId, since: usize, place: usize) -> Index {
         let is = |record: &Record| record.node == node && record.what == What::Restored;
         let found = self.records(since, place).rfind(|(_, record)| is(record));
-        found.map_or(0, |(_, record)| Index::from(record.a))
+        found.map_or(0, |(_, record)| record.event().log_index())
     }
+}
+
+/// The last index in the state of a snapshot that was written or restored. 0 for other records.
+fn state_index(record: &Record) -> Index {
+    let (TraceEvent::WroteSnapshot { applied, .. } | TraceEvent::Restored { applied, .. }) = record.event()
+    else {
+        return 0;
+    };
+    applied.into()
 }

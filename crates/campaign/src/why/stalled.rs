@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_sim::administered::Administered;
+use whitewater_sim::decoded::{LinkState, Payload};
 use whitewater_sim::trace::{DiskState, Record, What};
 use whitewater_sim::words::Transferred;
 
@@ -80,11 +81,13 @@ impl Slice<'_> {
     /// Reports the faults that last until the end of the run and keep a node from working.
     fn plight(&mut self, node: NodeId, last: Moment) {
         let Some(plight) = self.film.plight(node).filter(|_| self.film.frame(node, last).up) else { return };
-        let cut = |what: What| matches!(what, What::Partitioned(_));
         let own = |what: What| move |record: &Record| record.node == node && record.what == what;
-        if plight.unheard != 0 {
+        let links = LinkState::after(self.film.tape().records());
+        let cuts =
+            links.partitions().filter(|(_, partition)| partition.cut_links().any(|(_, to)| to == node));
+        if let Some((place, _)) = cuts.last().filter(|_| plight.unheard != 0) {
             let text = format!("{node} no longer receives messages from {}", nodes(plight.unheard));
-            self.since(|record| cut(record.what), text);
+            self.tell_of(210, place, "", text);
         }
         if plight.paused {
             self.since(own(What::Paused), format!("{node} is paused to the end"));
@@ -190,10 +193,13 @@ impl Slice<'_> {
         else {
             return;
         };
-        let after = request.a;
-        let same = places.iter().filter(|place| records[**place].a == records[places[places.len() - 1]].a);
+        let Some(Payload::AppendEntries { prev_log_index: after, .. }) = request.event().payload() else {
+            return;
+        };
+        let rejected = |place: usize| records[place].event().log_index();
+        let same = places.iter().filter(|place| rejected(**place) == rejected(places[places.len() - 1]));
         let times = same.count() as u32;
-        if frame.role != Role::Leader || after < records[place].a || times < STUCK {
+        if frame.role != Role::Leader || Index::from(after) < rejected(place) || times < STUCK {
             return;
         }
         let acknowledged = self.copies(leader, frame.term, last).into_iter().find(|(by, _)| *by == node);
@@ -327,11 +333,14 @@ impl Slice<'_> {
             self.leaves_out(leader, peer);
             self.sends_snapshot(leader, peer);
             let answer = said.map_or(String::new(), |(_, said)| match said.granted() {
-                Some(true) => format!(", and said last that it holds up to [{}]", said.a),
+                Some(true) => format!(", and said last that it holds up to [{}]", said.event().log_index()),
                 Some(false) | None => String::new(),
             });
-            let entries = if record.b == 1 { "1 entry".to_owned() } else { format!("{} entries", record.b) };
-            let text = format!("{leader} sends {peer} {entries} after [{}]; {state}{answer}", record.a);
+            let Some(Payload::AppendEntries { prev_log_index, entries }) = record.event().payload() else {
+                continue;
+            };
+            let entries = if entries == 1 { "1 entry".to_owned() } else { format!("{entries} entries") };
+            let text = format!("{leader} sends {peer} {entries} after [{prev_log_index}]; {state}{answer}");
             self.tell_of(130, place, "§5.3", text);
         }
     }

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, What};
 
 /// Joins items to a list such as `n1, n2 and n3`. Returns `nobody` for an empty list.
@@ -54,7 +55,8 @@ pub(super) fn end((index, term): (Index, Term)) -> String {
 
 /// What a node found on its disk when it started: a snapshot, a log, or both.
 pub(super) fn found(start: &Record) -> String {
-    match (start.a, start.b) {
+    let TraceEvent::Started { last_index, snapshot_index, .. } = start.event() else { return String::new() };
+    match (last_index, snapshot_index) {
         (last, 0) => format!("a log up to [{last}]"),
         (last, covered) if last == covered => format!("a snapshot up to [{covered}] and nothing after it"),
         (last, covered) => format!("a snapshot up to [{covered}] and a log up to [{last}]"),
