@@ -4,6 +4,7 @@
 
 use crate::words::printable;
 use whitewater_sim::administered::Administered;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::span;
 use whitewater_sim::plan::{Act, TimelineAct, Traffic};
 use whitewater_sim::trace::{Record, What};
@@ -30,20 +31,21 @@ pub(crate) fn line(number: u32, timeline: &[TimelineAct], found: u64) -> String 
 /// same time.
 pub(crate) fn found(records: &[Record], place: usize, timeline: &[TimelineAct]) -> u64 {
     let act = &records[place];
-    let Some(TimelineAct { act: does, .. }) =
-        (act.a as usize).checked_sub(1).and_then(|place| timeline.get(place))
-    else {
-        return 0;
-    };
+    let Some(does) = performed(act, timeline) else { return 0 };
     let before = records[..place].iter().rev();
     let before = before.take_while(|record| record.time == act.time && record.what != What::Act);
     before.filter_map(|record| meant(does, record)).fold(0, |set, nodes| set | nodes)
 }
 
+/// The act of the timeline that a record reports.
+fn performed<'a>(record: &Record, timeline: &'a [TimelineAct]) -> Option<&'a Act> {
+    let TraceEvent::Act { number } = record.event() else { return None };
+    timeline.get((number as usize).checked_sub(1)?).map(|entry| &entry.act)
+}
+
 /// Returns true if the description of an act already covers a record before it.
 pub(crate) fn tells(act: &Record, timeline: &[TimelineAct], record: &Record) -> bool {
-    let does = (act.a as usize).checked_sub(1).and_then(|place| timeline.get(place)).map(|entry| &entry.act);
-    does.is_some_and(|does| {
+    performed(act, timeline).is_some_and(|does| {
         let cuts =
             matches!(does, Act::Partition(_) | Act::Ring) && matches!(record.what, What::Partitioned(_));
         let mends = *does == Act::Heal && record.what == What::Healed;
@@ -53,7 +55,11 @@ pub(crate) fn tells(act: &Record, timeline: &[TimelineAct], record: &Record) -> 
 
 /// The nodes that an act of this kind applied to, according to a record.
 fn meant(act: &Act, record: &Record) -> Option<u64> {
-    let shape = u64::from(record.b) << 32 | u64::from(record.a);
+    if let TraceEvent::Partitioned { partition } = record.event() {
+        let has_target =
+            matches!(act, Act::Isolate(..) | Act::Flap(..) | Act::Bridge(_) | Act::Traffic(Traffic::Halve));
+        return has_target.then_some(partition.nodes);
+    }
     if let Act::Administer(..) = act {
         let is_asked = matches!(
             Administered::of(record),
@@ -74,10 +80,6 @@ fn meant(act: &Act, record: &Record) -> Option<u64> {
             Act::StallDisk(_) | Act::FailDisk(_) | Act::FillDisk(_) | Act::Damage(_) | Act::Wipe(_),
             What::Disk(_),
         ) => Some(record.node.bit()),
-        (
-            Act::Isolate(..) | Act::Flap(..) | Act::Bridge(_) | Act::Traffic(Traffic::Halve),
-            What::Partitioned(_),
-        ) => Some(shape),
         _ => None,
     }
 }

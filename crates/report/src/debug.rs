@@ -2,7 +2,7 @@
 
 use crate::page::{Page, Style};
 use crate::trace::columns::Table;
-use crate::trace::{line_at, message};
+use crate::trace::{line_at, message_at};
 use crate::why;
 use crate::words::{counted, grouped, printable};
 use whitewater_campaign::debug::causes::{Airborne, Link, Pending};
@@ -386,7 +386,7 @@ fn net(debugger: &Debugger, flying: &[Airborne]) -> Page {
             "{:<3} -> {:<3} {}",
             flight.from.to_string(),
             flight.to.to_string(),
-            message(flight.brief.kind, sent)
+            message_at(sent)
         ));
         let when = format!("   sent at {} in step {}, {due}{copy}", span(sent.time), grouped(flight.sent_in));
         page.add(Style::Dim, when).end_line();

@@ -1,17 +1,14 @@
 //! Gives names to the details of a trace record, for programs that read the trace.
-//!
-//! A record stores its details in a few numeric fields, and each kind of record uses them in its own way.
-//! `whitewater_sim::trace` says what they mean.
 
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
-use whitewater_sim::administered::Administered;
+use whitewater_sim::decoded::{LinkState, Partition, Payload, RequestId, TraceEvent, TracedMessage};
 use whitewater_sim::plan::Direction;
 use whitewater_sim::text::nodes_of;
-use whitewater_sim::trace::{DiskState, Record, Shape, What};
+use whitewater_sim::trace::{DiskState, Record, Shape};
 use whitewater_sim::words::Transferred;
 
 /// The value of a detail.
@@ -23,6 +20,7 @@ pub(crate) enum Detail {
     Word(&'static str),
     Node(String),
     Nodes(Vec<String>),
+    NodeLists(Vec<Vec<String>>),
 }
 
 /// Named details, in order.
@@ -46,7 +44,7 @@ impl Details {
     fn nodes(self, name: &'static str, set: u64) -> Self {
         match set {
             0 => self,
-            _ => self.with(name, Detail::Nodes(nodes_of(set).map(|node| node.to_string()).collect())),
+            _ => self.with(name, Detail::Nodes(node_names(set))),
         }
     }
 
@@ -54,12 +52,31 @@ impl Details {
         self.with("peer", Detail::Node(peer.to_string()))
     }
 
-    /// Adds request `b` of client `a`. Adds nothing if `a` is 0, because there is no command then.
-    fn request(self, record: &Record) -> Self {
-        match record.a {
-            0 => self,
-            client => self.number("client", client).number("serial", record.b),
+    fn optional(self, name: &'static str, value: Option<u32>) -> Self {
+        match value {
+            Some(value) => self.number(name, value),
+            None => self,
         }
+    }
+
+    fn request(self, request: RequestId) -> Self {
+        self.number("client", request.client).number("serial", request.serial)
+    }
+
+    fn members(self, members: Membership) -> Self {
+        self.nodes("voters", members.voters).nodes("learners", members.learners)
+    }
+
+    fn links(self, links: &LinkState) -> Self {
+        let pairs = links.cut_links().into_iter().map(|(from, to)| vec![from.to_string(), to.to_string()]);
+        self.with("cut_links", Detail::NodeLists(pairs.collect()))
+    }
+
+    /// The details that are numbers.
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.0.iter().filter_map(|(name, detail)| {
+            if let Detail::Number(value) = detail { Some((*name, *value)) } else { None }
+        })
     }
 
     fn with(mut self, name: &'static str, detail: Detail) -> Self {
@@ -78,124 +95,137 @@ impl Serialize for Details {
     }
 }
 
-/// The name of an event, and its details.
-pub(crate) fn of(record: &Record) -> (&'static str, Details) {
+/// The name of an event, and its details. `links` is the state after the record.
+#[expect(clippy::too_many_lines, reason = "a table with one arm for each event")]
+pub(crate) fn of(record: &Record, links: &LinkState) -> (&'static str, Details) {
     let none = Details::default();
-    let Record { term, a, b, .. } = *record;
-    if let Some(what) = Administered::of(record) {
-        return administered(what, record);
-    }
-    match record.what {
-        What::Started if b == 0 => ("started", none.number("term", term).number("entries", a)),
-        What::Started => (
+    match record.event() {
+        TraceEvent::Started { term, last_index, snapshot_index: 0 } => {
+            ("started", none.number("term", term).number("entries", last_index))
+        }
+        TraceEvent::Started { term, last_index, snapshot_index } => (
             "started",
-            none.number("term", term).number("entries", a.saturating_sub(b)).number("snapshot", b),
+            none.number("term", term)
+                .number("entries", last_index.saturating_sub(snapshot_index))
+                .number("snapshot", snapshot_index),
         ),
-        What::ElectionTimeout => ("election_timeout", none),
-        What::Interval if a == 0 => ("interval", none),
-        What::Interval => ("interval", none.number("timer", a - 1)),
-        What::Received(kind) => ("received", message(kind, record)),
-        What::Requested => ("requested", none.request(record)),
-        What::Durable => ("durable", none),
-        What::Sent(kind) => ("sent", message(kind, record)),
-        What::Lost(kind) => ("lost", message(kind, record)),
-        What::Cut(kind) => ("cut", message(kind, record)),
-        What::Severed(kind) => ("severed", message(kind, record)),
-        What::Dropped(kind) => ("dropped", message(kind, record)),
-        What::Held(kind) => ("held", message(kind, record)),
-        What::Missed(kind) => ("missed", message(kind, record)),
-        What::Wrote if b == 0 => ("wrote", none.number("term", term).number("entries", 0)),
-        What::Wrote => ("wrote", none.number("term", term).number("entries", b).number("index", a)),
-        What::WroteSnapshot => {
-            ("wrote_snapshot", none.number("term", term).number("last_index", a).number("applied", b))
+        TraceEvent::ElectionTimeout => ("election_timeout", none),
+        TraceEvent::Interval { timer } => ("interval", none.optional("timer", timer)),
+        TraceEvent::Received { message } => ("received", message_details(message)),
+        TraceEvent::Requested { request } => ("requested", none.request(request)),
+        TraceEvent::Durable => ("durable", none),
+        TraceEvent::Sent { message } => ("sent", message_details(message)),
+        TraceEvent::Lost { message } => ("lost", message_details(message)),
+        TraceEvent::Cut { message } => ("cut", message_details(message)),
+        TraceEvent::Severed { message } => ("severed", message_details(message)),
+        TraceEvent::Dropped { message } => ("dropped", message_details(message)),
+        TraceEvent::Held { message } => ("held", message_details(message)),
+        TraceEvent::Missed { message } => ("missed", message_details(message)),
+        TraceEvent::Wrote { term, from, entries } => {
+            ("wrote", none.number("term", term).number("entries", entries).optional("index", from))
         }
-        What::Restored => ("restored", none.number("last_index", a).number("applied", b)),
-        What::Syncing => ("syncing", none),
-        What::Synced => ("synced", none.number("records", a)),
-        What::Applied => ("applied", none.number("index", term).request(record)),
-        What::Replied => ("replied", none.request(record).number("index", term)),
-        What::Refused => ("refused", none.request(record)),
-        What::Became(role) => {
-            ("became", none.word("role", part(role)).number("term", term).number("last_index", a))
+        TraceEvent::WroteSnapshot { last_term, last_index, applied } => (
+            "wrote_snapshot",
+            none.number("term", last_term).number("last_index", last_index).number("applied", applied),
+        ),
+        TraceEvent::Restored { last_index, applied } => {
+            ("restored", none.number("last_index", last_index).number("applied", applied))
         }
-        What::Committed => ("committed", none.number("from", a).number("commit_index", b)),
-        What::Truncated => ("truncated", none.number("last_index", a).number("from", b)),
-        What::Crashed => ("crashed", none.number("survived", a).number("lost", b)),
-        What::Paused => ("paused", none),
-        What::Resumed => ("resumed", none),
-        What::Partitioned(form) => ("partitioned", cut(form, u64::from(b) << 32 | u64::from(a))),
-        What::Healed => ("healed", none),
-        What::Released => ("released", none.number("messages", a)),
-        What::Act => ("act", none.number("act", a)),
-        What::Settling => ("settling", none),
-        What::Torn => ("torn", none.number("entries", b).number("readable", a)),
-        What::Failed => ("failed", none),
-        What::Halted => ("halted", none),
-        What::DidNotStart => ("did_not_start", none),
-        What::Disk(state) => ("disk", none.word("state", disk(state))),
-        What::Clogged(direction) => ("clogged", none.word("direction", side(direction))),
-        What::Unclogged => ("unclogged", none),
-        What::ClockRate => {
-            let rate = none.number("parts_per_million", a);
-            ("clock_rate", if b > 0 { rate.number("ahead_ms", b) } else { rate })
+        TraceEvent::Syncing => ("syncing", none),
+        TraceEvent::Synced { records } => ("synced", none.number("records", records)),
+        TraceEvent::Applied { index, request: Some(request) } => {
+            ("applied", none.number("index", index).request(request))
         }
-        What::Asked => ("asked", none.request(record)),
-        What::AskedAgain => ("asked_again", none.request(record)),
-        What::RequestLost => ("request_lost", none.request(record)),
-        What::AnswerLost => ("answer_lost", none.request(record)),
-        What::Answered => ("answered", none.request(record)),
-    }
-}
-
-fn administered(what: Administered, record: &Record) -> (&'static str, Details) {
-    let to = || Details::default().peer(record.peer);
-    let members = || {
-        let Membership { voters, learners, .. } = Administered::members(record);
-        Details::default().nodes("voters", voters).nodes("learners", learners)
-    };
-    match what {
-        Administered::TransferAsked => ("transfer_asked", to()),
-        Administered::TransferEnded(Transferred::Done) => ("transfer_done", to()),
-        Administered::TransferEnded(Transferred::GaveUp) => ("transfer_gave_up", to()),
-        Administered::TransferEnded(Transferred::Refused) => ("transfer_refused", to()),
-        Administered::ChangeAsked => ("change_asked", members()),
-        Administered::Changed => ("members_changed", members()),
-        Administered::ChangeRefused => ("change_refused", Details::default()),
-        Administered::SnapshotAsked => ("snapshot_asked", Details::default()),
+        TraceEvent::Applied { index, .. } => ("applied", none.number("index", index)),
+        TraceEvent::Replied { request, index } => ("replied", none.request(request).number("index", index)),
+        TraceEvent::Refused { request } => ("refused", none.request(request)),
+        TraceEvent::Became { role, term, last_index } => {
+            ("became", none.word("role", part(role)).number("term", term).number("last_index", last_index))
+        }
+        TraceEvent::Committed { from, commit_index, .. } => {
+            ("committed", none.number("from", from).number("commit_index", commit_index))
+        }
+        TraceEvent::Truncated { last_index, from } => {
+            ("truncated", none.number("last_index", last_index).number("from", from))
+        }
+        TraceEvent::Crashed { survived, lost } => {
+            ("crashed", none.number("survived", survived).number("lost", lost))
+        }
+        TraceEvent::Paused => ("paused", none),
+        TraceEvent::Resumed => ("resumed", none),
+        TraceEvent::Partitioned { partition } => ("partitioned", cut(partition).links(links)),
+        TraceEvent::Healed { .. } => ("healed", none.links(links)),
+        TraceEvent::Released { messages } => ("released", none.number("messages", messages)),
+        TraceEvent::Act { number } => ("act", none.number("act", number)),
+        TraceEvent::Settling { .. } => ("settling", none.links(links)),
+        TraceEvent::Torn { readable, entries } => {
+            ("torn", none.number("entries", entries).number("readable", readable))
+        }
+        TraceEvent::Failed => ("failed", none),
+        TraceEvent::Halted => ("halted", none),
+        TraceEvent::DidNotStart => ("did_not_start", none),
+        TraceEvent::Disk { state } => ("disk", none.word("state", disk(state))),
+        TraceEvent::Clogged { direction } => ("clogged", none.word("direction", side(direction))),
+        TraceEvent::Unclogged => ("unclogged", none),
+        TraceEvent::ClockRate { parts_per_million, ahead_ms } => {
+            let rate = none.number("parts_per_million", parts_per_million);
+            ("clock_rate", if ahead_ms > 0 { rate.number("ahead_ms", ahead_ms) } else { rate })
+        }
+        TraceEvent::Asked { request } => ("asked", none.request(request)),
+        TraceEvent::AskedAgain { request } => ("asked_again", none.request(request)),
+        TraceEvent::RequestLost { request } => ("request_lost", none.request(request)),
+        TraceEvent::AnswerLost { request } => ("answer_lost", none.request(request)),
+        TraceEvent::Answered { request } => ("answered", none.request(request)),
+        TraceEvent::TransferAsked { to } => ("transfer_asked", none.peer(to)),
+        TraceEvent::TransferEnded { to, outcome } => match outcome {
+            Transferred::Done => ("transfer_done", none.peer(to)),
+            Transferred::GaveUp => ("transfer_gave_up", none.peer(to)),
+            Transferred::Refused => ("transfer_refused", none.peer(to)),
+        },
+        TraceEvent::ChangeAsked { members } => ("change_asked", none.members(members)),
+        TraceEvent::MembersChanged { members } => ("members_changed", none.members(members)),
+        TraceEvent::ChangeRefused => ("change_refused", none),
+        TraceEvent::SnapshotAsked => ("snapshot_asked", none),
+        _ => ("unknown", none),
     }
 }
 
 /// The kind and the content of a message, as far as the record holds them.
-fn message(kind: Kind, record: &Record) -> Details {
-    let Record { term, a, b, peer, .. } = *record;
+fn message_details(message: TracedMessage) -> Details {
+    let TracedMessage { kind, peer, term, payload, .. } = message;
     let named = |name| Details::default().peer(peer).word("message", name).number("term", term);
-    match kind {
-        Kind::RequestVote => named("request_vote"),
-        Kind::RequestVoteReply => match record.granted() {
-            Some(granted) => named("request_vote_reply").flag("granted", granted),
-            None => named("request_vote_reply"),
-        },
-        Kind::AppendEntries => named("append_entries").number("prev_log_index", a).number("entries", b),
-        Kind::AppendEntriesReply => {
+    match payload {
+        Payload::RequestVote => named("request_vote"),
+        Payload::RequestVoteReply { granted: Some(granted) } => {
+            named("request_vote_reply").flag("granted", granted)
+        }
+        Payload::RequestVoteReply { .. } => named("request_vote_reply"),
+        Payload::AppendEntries { prev_log_index, entries } => {
+            named("append_entries").number("prev_log_index", prev_log_index).number("entries", entries)
+        }
+        Payload::AppendEntriesReply { success, match_index } => {
             let reply = named("append_entries_reply");
-            match record.granted() {
+            match success {
                 Some(false) => reply.flag("success", false),
-                Some(true) => reply.flag("success", true).number("match_index", a),
-                None if a == 0 => reply,
-                None => reply.number("match_index", a),
+                Some(true) => reply.flag("success", true).number("match_index", match_index),
+                None if match_index == 0 => reply,
+                None => reply.number("match_index", match_index),
             }
         }
-        Kind::InstallSnapshot if b > 0 => {
-            named("install_snapshot").number("last_index", a).number("piece", b)
-        }
-        Kind::InstallSnapshot => named("install_snapshot").number("last_index", a),
-        Kind::Other => named("other"),
-        Kind::Named(name) => named(name.text()),
+        Payload::InstallSnapshot { last_index, piece } => named("install_snapshot")
+            .number("last_index", last_index)
+            .optional("piece", (piece > 0).then_some(piece)),
+        Payload::Other { .. } => named(if let Kind::Named(name) = kind { name.text() } else { "other" }),
+        _ => named("other"),
     }
 }
 
-fn cut(shape: Shape, nodes: u64) -> Details {
-    let name = match shape {
+fn node_names(set: u64) -> Vec<String> {
+    nodes_of(set).map(|node| node.to_string()).collect()
+}
+
+fn cut(partition: Partition) -> Details {
+    let name = match partition.shape {
         Shape::Isolated => "isolated",
         Shape::Deaf => "deaf",
         Shape::Mute => "mute",
@@ -203,8 +233,10 @@ fn cut(shape: Shape, nodes: u64) -> Details {
         Shape::Bridge => "bridge",
         Shape::Ring => "ring",
     };
-    let nodes = nodes_of(nodes).map(|node| node.to_string()).collect();
-    Details::default().word("shape", name).with("nodes", Detail::Nodes(nodes))
+    let details =
+        Details::default().word("shape", name).with("nodes", Detail::Nodes(node_names(partition.nodes)));
+    let groups: Vec<_> = partition.groups().into_iter().map(node_names).collect();
+    if groups.is_empty() { details } else { details.with("groups", Detail::NodeLists(groups)) }
 }
 
 fn disk(state: DiskState) -> &'static str {
@@ -237,16 +269,22 @@ pub(crate) fn part(role: Role) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sample_records::every_kind;
+    use std::collections::BTreeSet;
+    use whitewater_sim::trace::What;
 
     fn said(what: What, term: u32, a: u32, b: u32) -> String {
         let (node, peer) = (NodeId(0), NodeId(2));
-        let (word, details) = of(&Record { time: 7, step: 1, cause: 0, term, a, b, node, peer, what });
+        let (word, details) =
+            of(&Record { time: 7, step: 1, cause: 0, term, a, b, node, peer, what }, &LinkState::default());
         format!("{word} {}", serde_json::to_string(&details).unwrap())
     }
 
     #[test]
     fn every_detail_has_a_name_that_says_what_it_is() {
         let table = [
+            (said(What::Wrote, 0, 4, 0), r#"wrote {"term":0,"entries":0,"index":4}"#),
+            (said(What::Wrote, 3, 0, 0), r#"wrote {"term":3,"entries":0}"#),
             (said(What::Interval, 3, 0, 0), r#"interval {}"#),
             (said(What::Interval, 3, 8, 0), r#"interval {"timer":7}"#),
             (said(What::Applied, 9, 1, 2), r#"applied {"index":9,"client":1,"serial":2}"#),
@@ -269,7 +307,7 @@ mod tests {
             ),
             (
                 said(What::Partitioned(Shape::Deaf), 0, 0b101, 0),
-                r#"partitioned {"shape":"deaf","nodes":["n1","n3"]}"#,
+                r#"partitioned {"shape":"deaf","nodes":["n1","n3"],"cut_links":[]}"#,
             ),
             (said(What::Disk(DiskState::Full), 0, 0, 0), r#"disk {"state":"full"}"#),
         ];
@@ -278,28 +316,23 @@ mod tests {
         }
     }
 
-    /// The page of a run has its own text for each of these names.
     #[test]
-    fn the_page_knows_every_name_and_every_kind_of_message() {
-        let words = include_str!("../page/run/words.js");
-        let (_, source) = include_str!("details.rs").split_once("pub(crate) fn of(").unwrap();
-        let (source, _) = source.split_once("fn message(").unwrap();
-        let names = source.split(" (\"").skip(1).filter_map(|rest| rest.split_once("\", "));
-        let names: Vec<&str> = names.map(|(name, _)| name).collect();
-        assert!(names.len() > 40, "{names:?}");
-        for name in names {
-            assert!(words.contains(&format!("\n  {name}: ")), "the page has no words for {name}");
+    fn the_reference_describes_every_event_field_and_value() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../reports/README.md");
+        let reference = std::fs::read_to_string(path).unwrap();
+        let mut words = BTreeSet::new();
+        for record in every_kind() {
+            let (name, details) = of(&record, &LinkState::default());
+            words.insert(name);
+            for (field, value) in details.0 {
+                words.insert(field);
+                if let Detail::Word(word) = value {
+                    words.insert(word);
+                }
+            }
         }
-        let kinds = [
-            Kind::RequestVote,
-            Kind::RequestVoteReply,
-            Kind::AppendEntries,
-            Kind::AppendEntriesReply,
-            Kind::Other,
-            Kind::InstallSnapshot,
-        ];
-        assert_eq!(kinds.map(Kind::row), std::array::from_fn::<_, { Kind::COUNT }, _>(|n| n));
-        let names = kinds.map(|kind| format!("\"{}\"", kind.name())).join(", ");
-        assert!(words.contains(&format!("const MESSAGES = [{names}];")), "{names}");
+        assert!(words.len() > 100 && !words.contains("unknown"), "{words:?}");
+        words.retain(|word| !reference.contains(&format!("`{word}`")));
+        assert!(words.is_empty(), "reports/README.md does not describe {words:?}");
     }
 }

@@ -6,9 +6,10 @@ use crate::exact::{Digest, Exact};
 use crate::states::{Full, States};
 use crate::subject::Subject;
 use crate::tagged::{Tagged, json_line};
-use crate::trace::{act_at, is_everywhere};
+use crate::trace::{is_everywhere, text_at};
 use serde::Serialize;
 use whitewater_campaign::film::Film;
+use whitewater_sim::decoded::LinkState;
 use whitewater_sim::plan::TimelineAct;
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -84,8 +85,9 @@ pub(crate) struct Ending<'a> {
 pub fn lines<'a>(subject: &Subject, verdict: &'a Verdict) -> impl Iterator<Item = String> + use<'a> {
     let header = Tagged { format: FORMAT, version: VERSION, line: "header", rest: Header::of(verdict) };
     let timeline = subject.timeline(verdict.seed);
-    let events =
-        (0..verdict.trace.len()).map(move |place| json_line(&event(&verdict.trace, place, &timeline)));
+    let mut links = LinkState::default();
+    let events = (0..verdict.trace.len())
+        .map(move |place| json_line(&event(&verdict.trace, place, &timeline, &mut links)));
     std::iter::once(json_line(&header))
         .chain(events)
         .chain(std::iter::once_with(|| json_line(&Ending::of(verdict))))
@@ -102,15 +104,18 @@ pub fn lines_in_full<'a>(
     let rest = FullHeader { run: Header::of(verdict), not_observed: states.not_observed() };
     let header = json_line(&Tagged { format: FORMAT, version: VERSION, line: "header", rest });
     let timeline = subject.timeline(verdict.seed);
+    let mut links = LinkState::default();
     let events = (0..verdict.trace.len()).map(move |place| {
-        json_line(&Event { full: states.full(place), ..event(&verdict.trace, place, &timeline) })
+        json_line(&Event { full: states.full(place), ..event(&verdict.trace, place, &timeline, &mut links) })
     });
     std::iter::once(header).chain(events).chain(std::iter::once_with(|| json_line(&Ending::of(verdict))))
 }
 
-fn event(records: &[Record], place: usize, timeline: &[TimelineAct]) -> Event {
+/// The event at `place`. Advances `links` over it.
+fn event(records: &[Record], place: usize, timeline: &[TimelineAct], links: &mut LinkState) -> Event {
     let record = &records[place];
-    let (what, details) = of(record);
+    links.apply(place, record);
+    let (what, details) = of(record, links);
     // For what a step does itself, the cause is the same step. That would say nothing, so it is left out.
     let cause = (record.cause != 0 && record.cause != record.step).then_some(record.cause);
     Event {
@@ -121,7 +126,7 @@ fn event(records: &[Record], place: usize, timeline: &[TimelineAct]) -> Event {
         node: (!is_everywhere(record.what)).then(|| record.node.to_string()),
         what,
         details,
-        text: (record.what == What::Act).then(|| act_at(records, place, timeline)),
+        text: (record.what == What::Act).then(|| text_at(records, place, timeline)),
         full: Full::default(),
     }
 }

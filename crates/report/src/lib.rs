@@ -12,7 +12,7 @@
 //! | The result of a replay | [`replayed`] |
 //! | Measured values and histograms | `measures`, `histograms` |
 //! | The totals at the end of a report | [`totals`], [`mod@administered`] |
-//! | A trace, and the acts of the timeline | [`trace`], `acts` |
+//! | A trace, and the acts of the timeline | [`trace`], `describe`, `acts` |
 //! | The short trace in columns | [`columns`] |
 //! | The answers of the debugger | [`debug`] |
 //! | A trace as JSON | [`events`], `details`, `states` |
@@ -47,6 +47,7 @@ pub mod caught;
 pub mod checked;
 mod checksum;
 pub mod debug;
+mod describe;
 mod details;
 mod document;
 pub mod entry;
@@ -80,6 +81,8 @@ pub mod reference;
 pub mod replayed;
 pub mod restore;
 pub mod result;
+#[cfg(test)]
+mod sample_records;
 pub mod shrunk;
 pub mod slice;
 mod states;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::film::Film;
 use whitewater_campaign::why::{Line, Story};
 use whitewater_check::observe::{Kind, Role};
-use whitewater_check::types::{Index, NodeId};
+use whitewater_check::types::NodeId;
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::verdict::Verdict;
 
@@ -27,7 +27,7 @@ pub fn steps(film: &Film, verdict: &Verdict, story: &Story) -> BTreeSet<u32> {
     told.chain(facts).for_each(|step| follow(film, &mut steps, step, DEPTH));
     let elected = elected(film, story);
     for record in film.tape().records() {
-        let voted = record.what == What::Received(Kind::RequestVoteReply) && record.b == 1;
+        let voted = record.what == What::Received(Kind::RequestVoteReply) && record.granted() == Some(true);
         if voted && elected.contains(&(record.node, record.term)) {
             follow(film, &mut steps, record.step, DEPTH);
         }
@@ -68,7 +68,7 @@ pub fn overwritten(film: &Film, verdict: &Verdict) -> Vec<(usize, String)> {
 
 /// Describes how a log was overwritten: the first entry that was removed, and the one that replaced it.
 fn overwriting(film: &Film, record: &Record) -> String {
-    let index = Index::from(record.a) + 1;
+    let index = record.event().log_index() + 1;
     let over = film.end_of(record.step, record.node);
     let held = film.entry(record.node, index, over.saturating_sub(1));
     let of = held.map_or(String::new(), |held| format!(" of term {}", held.term));

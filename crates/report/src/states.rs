@@ -4,6 +4,7 @@
 
 use crate::details::part;
 use crate::trace::is_everywhere;
+use crate::trace::is_heartbeat;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use whitewater_campaign::film::{Film, Moment};
@@ -193,11 +194,12 @@ impl<'a> States<'a> {
     pub(crate) fn not_observed(&self) -> Vec<&'static str> {
         let records = self.film.tape().records().iter().enumerate();
         let sent = |(_, record): &(usize, &Record)| record.what == What::Received(Kind::AppendEntries);
-        let mut appends = records.filter(sent).map(|(place, record)| (self.film.content(place), record.b));
+        let mut appends =
+            records.filter(sent).map(|(place, record)| (self.film.content(place), !is_heartbeat(record)));
         let mut missing = Vec::new();
         if appends
             .clone()
-            .any(|(content, entries)| entries > 0 && content.is_none_or(|one| one.carries.is_none()))
+            .any(|(content, has_entries)| has_entries && content.is_none_or(|one| one.carries.is_none()))
         {
             missing.push("log of append_entries");
         }

@@ -27,6 +27,7 @@ fn what_a_scenario_says_is_never_markup() {
     let shown = |id: &str| browser.text(&format!("return document.getElementById({id:?}).textContent"));
     assert!(shown("subject").starts_with(&format!("{NAME} @@SCRIPT@@")), "{}", shown("subject"));
     assert!(shown("replay").contains("<img src=x onerror=window.taken=1>.json"), "{}", shown("replay"));
-    let act = "return Object.values(page.run.head.acts).some((text) => text.includes('onerror'))";
+    let act =
+        "return page.run.whats.some((what, i) => what === 'act' && page.run.words(i).includes('onerror'))";
     assert_eq!(browser.ask(act), json!(true), "the note is shown as it is");
 }

@@ -272,6 +272,23 @@ fn its_words_are_those_of_the_command() {
     }
 }
 
+#[test]
+fn overlapping_partitions_have_their_own_bands() {
+    let file = format!("{}/overlap.json", env!("CARGO_TARGET_TMPDIR"));
+    let scenario = r#"{ "version": 1, "name": "overlap", "about": "Two cuts.", "nodes": 5, "run_for": "4s",
+        "timeline": [
+            { "at": "1s", "do": { "partition": { "groups": [["n1"], ["n2", "n4"]] } }, "for": "2s" },
+            { "at": "1500ms", "do": { "isolate": { "node": "n3" } }, "for": "500ms" }] }"#;
+    std::fs::write(&file, scenario).unwrap();
+    let browser = Browser::open(1400, 800, false);
+    browser.visit(&page("overlap.html", &[&file]));
+    let script = "return page.diagram.bands.map(({ to, words }) =>
+        `${words} until ${page.run.c.time[to] / 1e9}s`).join(', ')";
+    assert_eq!(browser.text(script), "partitioned into n1 | n2 n4 | n3 n5 until 3s, isolated: n3 until 2s");
+    assert!(browser.text("return document.body.textContent").contains("links are still cut (partitioned"));
+    picture(&browser, "overlap.png");
+}
+
 /// Whether this is a line of a trace, up to a step.
 fn is_of_trace(line: &str, until: u64) -> bool {
     let mut words = line.split_whitespace();

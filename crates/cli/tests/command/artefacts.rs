@@ -122,14 +122,3 @@ fn every_word_that_may_stand_in_an_artefact_is_described() {
     let missing: Vec<&str> = names.filter(|name| !described.contains(*name)).collect();
     assert!(missing.is_empty(), "reports/README.md does not describe {missing:?}");
 }
-
-#[test]
-fn every_word_of_an_event_is_described() {
-    let described = described();
-    let source = include_str!("../../../report/src/details.rs");
-    let source = source.split("#[cfg(test)]").next().unwrap();
-    let words: BTreeSet<&str> = source.split('"').skip(1).step_by(2).collect();
-    assert!(words.len() > 80 && words.contains("became") && words.contains("mute"), "{words:?}");
-    let missing: Vec<&&str> = words.iter().filter(|word| !described.contains(**word)).collect();
-    assert!(missing.is_empty(), "reports/README.md does not describe {missing:?}");
-}

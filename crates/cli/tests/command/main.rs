@@ -15,6 +15,7 @@ mod identity;
 mod init;
 mod judge;
 mod merge;
+mod partitions;
 mod person;
 mod program;
 mod replay;

@@ -54,23 +54,9 @@ class Diagram {
     return segments;
   }
 
-  // From a cut of links to the mending of all.
+  // Each partition, from its beginning to its end.
   bandsOf() {
-    const bands = [];
-    let open = [];
-    for (let place = 0; place < this.run.records; place++) {
-      const what = this.run.whats[place];
-      if (what === "healed") {
-        open.forEach((band) => { band.to = place; });
-        open = [];
-      } else if (what === "partitioned") {
-        const { a, b } = this.run.record(place);
-        const band = { from: place, to: this.run.records - 1, nodes: members(a, b), words: this.run.words(place) };
-        bands.push(band);
-        open.push(band);
-      }
-    }
-    return bands;
+    return this.run.head.bands.map((band) => ({ ...band, words: this.run.words(band.from) }));
   }
 
   draw(scene) {
@@ -220,7 +206,7 @@ class Diagram {
       y = y0 + (y1 - y0) * 0.45;
     }
     g.globalAlpha = alpha;
-    g.strokeStyle = g.fillStyle = colours[termHue(c.term[place])];
+    g.strokeStyle = g.fillStyle = colours[termHue(run.record(place).term)];
     g.lineWidth = this.lit && alpha === 1 ? 1.8 : 1.1;
     g.setLineDash(copy[i] ? DASHES.copy : late[i] ? DASHES.late : DASHES.plain);
     g.beginPath();

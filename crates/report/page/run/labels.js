@@ -45,25 +45,25 @@ class Labels {
   // Returns true if a node had committed the first entry that was removed here.
   wasCommitted(place) {
     const { run } = this;
-    const { node, step, a } = run.record(place);
+    const { node, step, last_index } = run.record(place);
     const before = run.momentOf(step) - 1;
-    const [held] = run.log(node, "memory", before, a + 1, a + 1);
+    const [held] = run.log(node, "memory", before, last_index + 1, last_index + 1);
     return run.nodes.some(({ from, to }, other) => {
-      const row = run.c.frame_commit.subarray(from, to).findIndex((commit) => commit > a);
+      const row = run.c.frame_commit.subarray(from, to).findIndex((commit) => commit > last_index);
       const moment = row < 0 ? Infinity : run.c.frame_moment[from + row];
-      return moment <= before && sameEntry(held, run.log(other, "memory", moment, a + 1, a + 1)[0]);
+      return moment <= before && sameEntry(held, run.log(other, "memory", moment, last_index + 1, last_index + 1)[0]);
     });
   }
 
   // The entry at the first index that was removed, and the one that replaced it in the same step.
   cutWords(place) {
     const { run } = this;
-    const { node, step, a, b } = run.record(place);
-    const index = a + 1;
+    const { node, step, last_index, from } = run.record(place);
+    const index = last_index + 1;
     const after = run.momentOf(step);
     const [held] = run.log(node, "memory", after - 1, index, index);
     const [holds] = run.log(node, "memory", after, index, index);
-    const more = b > index ? ` to [${b}]` : "";
+    const more = from > index ? ` to [${from}]` : "";
     const of = held ? ` of term ${held.term}` : "";
     if (!holds) return `${nodeName(node)} removes [${index}]${more}${of}`;
     return `${nodeName(node)} overwrites [${index}]${more}${of} with an entry of term ${holds.term}`;

@@ -14,26 +14,32 @@ class Run {
     columns.time = columns.micros.map((micros) => micros * 1000);
     columns.moment_time = columns.moment_noted.map((noted) => columns.time[Math.max(0, noted - 1)]);
     this.whats = Array.from(columns.what, (code) => head.whats[code]);
+    for (const name of ["kind", "peer", "folded"]) {
+      columns[name] = columns.template.map((code) => head.templates[code][name]);
+    }
+    this.values = [columns.value0, columns.value1, columns.value2];
     this.events = this.eventPlaces();
     this.indexSteps();
     this.indexEffects();
-    this.folded = this.foldedRecords();
+    this.folded = columns.folded;
     this.nodes = this.cutByNode();
     this.flights = this.readFlights();
   }
 
   record(place) {
     const c = this.c;
-    return {
+    const record = {
       place, time: c.time[place], step: c.step[place], node: c.node[place], peer: c.peer[place], kind: c.kind[place],
-      cause: c.back[place] ? c.step[place] - c.back[place] : 0, term: c.term[place], a: c.a[place], b: c.b[place],
-      what: this.whats[place], act: this.head.acts[place], name: this.head.messages[c.kind[place] - MESSAGES.length],
+      cause: c.back[place] ? c.step[place] - c.back[place] : 0, what: this.whats[place],
     };
+    const { fields } = this.head.templates[c.template[place]];
+    fields.forEach((name, position) => { record[name] = this.values[position][place]; });
+    return record;
   }
 
   words(place) {
-    const record = this.record(place);
-    return WORDS[record.what](record);
+    const { text } = this.head.templates[this.c.template[place]];
+    return text.map((part) => typeof part === "number" ? this.values[part][place] : part).join("");
   }
 
   line(place) {
@@ -81,26 +87,6 @@ class Run {
   causeOf(step) {
     const place = this.begin[step];
     return place >= 0 ? this.record(place).cause : 0;
-  }
-
-  // What happens all the time and says nothing new: heartbeats, replies that repeat the last one, and timers of leaders.
-  foldedRecords() {
-    const folded = new Uint8Array(this.records);
-    const replies = new Map();
-    const { node, peer, kind, term, a, b } = this.c;
-    for (let place = 0; place < this.records; place++) {
-      const what = this.whats[place];
-      if (what === "interval") folded[place] = 1;
-      if (!FLIES.has(what) && what !== "received" && what !== "missed" && what !== "severed") continue;
-      const sending = FLIES.has(what);
-      if (kind[place] === 2) folded[place] = b[place] === 0 ? 1 : 0;
-      if (kind[place] !== 3) continue;
-      const link = (sending ? 4096 : 0) + node[place] * 64 + peer[place];
-      const says = `${term[place]} ${a[place]} ${b[place]}`;
-      folded[place] = replies.get(link) === says ? 1 : 0;
-      replies.set(link, says);
-    }
-    return folded;
   }
 
   // The columns that hold all nodes one behind the other, cut apart.
@@ -199,8 +185,6 @@ class Run {
     return Math.max(0, this.c.moment_noted[moment] - 1);
   }
 }
-
-const FLIES = new Set(["sent", "lost", "cut", "dropped", "held"]);
 
 // The last row whose value is at most `value`; one before the first if there is none.
 function lastAtMost(column, value, from, to) {

@@ -17,9 +17,10 @@
 //! the same order everywhere, each process and thread has a sort index, and no thread shares its number with a process
 //! or another thread.
 
+use crate::describe::words;
 use crate::flights::{Fate, flights};
 use crate::html::Shown;
-use crate::trace::{act_at, phrase};
+use crate::trace::text_at;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use whitewater_campaign::film::Film;
@@ -176,7 +177,7 @@ fn steps(film: &Film, spans: &BTreeMap<u32, Span>, events: &mut Vec<String>) {
         let record = &film.tape().records()[*begin];
         let args = json!({ "step": step, "cause": record.cause, "term": record.term });
         let rest = format!(r#","dur":{},"args":{args}"#, micros(to - from));
-        events.push(event('X', record.node, STEPS, *from, &phrase(record), &rest));
+        events.push(event('X', record.node, STEPS, *from, &words(record), &rest));
     }
 }
 
@@ -201,7 +202,7 @@ fn instants(run: &Shown<'_>, events: &mut Vec<String>) {
     let timeline = run.subject.timeline(run.verdict.seed);
     for (place, record) in records.iter().enumerate() {
         let Some(scope) = scope(record.what) else { continue };
-        let words = if record.what == What::Act { act_at(records, place, &timeline) } else { phrase(record) };
+        let words = text_at(records, place, &timeline);
         events.push(event('i', record.node, ROLES, record.time, &words, &format!(r#","s":"{scope}""#)));
     }
 }

@@ -1,13 +1,15 @@
 //! The events that the page of a run lists if there is no violation to explain: faults, elections, and how transfers of
 //! leadership ended, in order.
 
-use crate::trace::{act_at, is_everywhere, phrase};
+use crate::trace::{is_everywhere, text_at};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Line, Story};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, NodeId};
 use whitewater_sim::administered::Administered;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::plan::TimelineAct;
+use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{Record, What};
 
 /// A fault, an act of the timeline, an election, or the end of a transfer.
@@ -88,24 +90,22 @@ fn is_event(record: &Record) -> bool {
 
 /// The node of a record. For a partition, the first node that it names.
 fn node(record: &Record) -> NodeId {
-    let Record { a, b, node, .. } = *record;
-    let named = u64::from(b) << 32 | u64::from(a);
-    let cuts = matches!(record.what, What::Partitioned(_)) && named != 0;
-    if cuts { NodeId(named.trailing_zeros() as u8) } else { node }
+    let TraceEvent::Partitioned { partition } = record.event() else { return record.node };
+    nodes_of(partition.nodes).next().unwrap_or(record.node)
 }
 
 fn text(records: &[Record], place: usize, timeline: &[TimelineAct]) -> String {
     let record = &records[place];
-    let Record { a: number, node, term, .. } = *record;
-    if record.what == What::Act {
-        let line = act_at(records, place, timeline);
+    let Record { node, term, .. } = *record;
+    if let TraceEvent::Act { number } = record.event() {
+        let line = text_at(records, place, timeline);
         let words = line.trim_start_matches(&format!("act {number}")).trim_start_matches([':', ' ']);
         return words.replacen("   ", ". ", 1);
     }
     if record.what == What::Became(Role::Leader) {
         return format!("{node} is elected leader of term {term}");
     }
-    let words = phrase(record).replace(" it ", &format!(" {node} "));
+    let words = text_at(records, place, timeline).replace(" it ", &format!(" {node} "));
     match words.strip_prefix("its ") {
         Some(part) => format!("{node}'s {part}"),
         None if is_everywhere(record.what) || words.starts_with("messages ") => words,
@@ -138,7 +138,7 @@ mod tests {
             record(5, 0, What::Partitioned(Shape::Isolated)),
             record(5, 0, What::Act),
             record(6, 1, What::Clogged(Direction::Both)),
-            record(7, 0, What::Healed),
+            Record { a: 0, ..record(7, 0, What::Healed) },
         ];
         let events = events(&records, &timeline);
         let told: Vec<(u8, &str)> = events.iter().map(|event| (event.node.0, event.text.as_str())).collect();

@@ -15,6 +15,7 @@ pub mod campaign;
 mod columns;
 mod events;
 mod fill;
+mod records;
 mod run;
 
 use crate::html::fill::{fill, packed};

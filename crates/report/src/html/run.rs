@@ -3,24 +3,23 @@
 //!
 //! `page/run/model.js` reads this data and uses the same names.
 
-use crate::details;
 use crate::exact::Exact;
 use crate::flights::{Fate, flights};
 use crate::headline::title;
 use crate::html::Shown;
 use crate::html::columns::{Column, Columns};
 use crate::html::events::{Event, elections, events};
+use crate::html::records::{Tables, write_records};
 use crate::shrunk::{needs, spared};
 use crate::slice::steps;
-use crate::trace::act_at;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use whitewater_campaign::film::Film;
 use whitewater_campaign::film::reel::{Change, Frame, Reel};
 use whitewater_campaign::why::Line;
 use whitewater_check::finding::{Fact, Finding};
-use whitewater_check::observe::{Kind, MessageName};
 use whitewater_check::types::{At, Entry, NodeId};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::verdict::Outcome;
 
@@ -42,10 +41,8 @@ struct Head<'a> {
     needs: Vec<NeedJson>,
     spared: Option<&'static str>,
     lit: BTreeSet<u32>,
-    acts: BTreeMap<usize, String>,
-    whats: Vec<&'static str>,
-    /// The names of messages that the paper does not have. Their kinds are the numbers from [`Kind::COUNT`] on.
-    messages: Vec<&'static str>,
+    #[serde(flatten)]
+    tables: Tables,
     replay: String,
     counts: Counts,
     columns: &'a [Column],
@@ -97,8 +94,8 @@ struct Counts {
 pub(super) fn told(run: &Shown<'_>) -> (String, Vec<u8>) {
     let mut columns = Columns::default();
     let records = run.film.tape().records();
-    let names = message_names(records);
-    let whats = write_records(&mut columns, records, &names);
+    let timeline = run.subject.timeline(run.verdict.seed);
+    let tables = write_records(&mut columns, records, &timeline);
     write_flights(&mut columns, run.film);
     write_moments(&mut columns, run.film);
     let reels: Vec<&Reel> = (0..run.film.nodes()).map(|node| run.film.reel(NodeId(node))).collect();
@@ -111,20 +108,17 @@ pub(super) fn told(run: &Shown<'_>) -> (String, Vec<u8>) {
         disk: reels.iter().map(|reel| reel.disk.changes.len()).collect(),
     };
     let events = match run.story.lines.is_empty() {
-        true => events(records, &run.subject.timeline(run.verdict.seed)),
+        true => events(records, &timeline),
         false => Vec::new(),
     };
-    let head = Head {
-        messages: names.iter().map(|name| name.text()).collect(),
-        ..head(run, &events, whats, counts, &columns.index)
-    };
+    let head = head(run, &events, tables, counts, &columns.index);
     (serde_json::to_string(&head).expect("words and numbers can be written"), columns.bytes)
 }
 
 fn head<'a>(
     run: &Shown<'a>,
     events: &'a [Event],
-    whats: Vec<&'static str>,
+    tables: Tables,
     counts: Counts,
     columns: &'a [Column],
 ) -> Head<'a> {
@@ -160,9 +154,7 @@ fn head<'a>(
         } else {
             steps(film, verdict, &elections(film.tape().records(), events))
         },
-        acts: acts(run),
-        whats,
-        messages: Vec::new(),
+        tables,
         replay: subject.again(verdict.seed),
         counts,
         columns,
@@ -210,8 +202,8 @@ fn cut(film: &Film, line: &Line) -> Option<(usize, NodeId)> {
         return None;
     }
     let (place, record) = then.into_iter().find(|(_, record)| matches!(record.what, What::Partitioned(_)))?;
-    let nodes = u64::from(record.b) << 32 | u64::from(record.a);
-    let first = nodes.trailing_zeros() as u8;
+    let TraceEvent::Partitioned { partition } = record.event() else { return None };
+    let first = partition.nodes.trailing_zeros() as u8;
     (first < film.nodes()).then(|| (film.after(place), NodeId(first)))
 }
 
@@ -224,82 +216,12 @@ fn is_fault(what: What) -> bool {
 fn needed(run: &Shown<'_>) -> Vec<NeedJson> {
     let records = run.film.tape().records();
     let done = |place: usize| {
-        let is_this = |record: &Record| record.what == What::Act && record.a as usize == place + 1;
+        let is_this = |record: &Record| record.event() == TraceEvent::Act { number: place as u32 + 1 };
         records.iter().position(is_this).map(|place| run.film.after(place))
     };
     let words = needs(&run.subject.scenario.plan(run.verdict.seed), run.needs);
     let each = words.into_iter().zip(run.needs);
     each.map(|(text, &place)| NeedJson { text, moment: done(place) }).collect()
-}
-
-/// The description of each act, by the position of its record.
-fn acts(run: &Shown<'_>) -> BTreeMap<usize, String> {
-    let timeline = run.subject.timeline(run.verdict.seed);
-    let records = run.film.tape().records();
-    let places = (0..records.len()).filter(|&place| records[place].what == What::Act);
-    places.map(|place| (place, act_at(records, place, &timeline))).collect()
-}
-
-/// The names of messages that the paper does not have, in alphabetical order.
-fn message_names(records: &[Record]) -> Vec<MessageName> {
-    let names = records.iter().filter_map(|record| match record.what.message() {
-        Some(Kind::Named(name)) => Some(name),
-        Some(_) | None => None,
-    });
-    names.collect::<BTreeSet<_>>().into_iter().collect()
-}
-
-/// Writes the records. Returns the names of their kinds, in the order of their numbers.
-fn write_records(columns: &mut Columns, records: &[Record], names: &[MessageName]) -> Vec<&'static str> {
-    let mut whats: Vec<&'static str> = Vec::new();
-    let mut number = |record: &Record| {
-        let name = details::of(record).0;
-        whats.iter().position(|what| *what == name).unwrap_or_else(|| {
-            whats.push(name);
-            whats.len() - 1
-        })
-    };
-    let numbers: Vec<u64> = records.iter().map(|record| number(record) as u64).collect();
-    let by = |value: fn(&Record) -> u64| records.iter().map(value);
-    let keyed = |value: fn(&Record) -> u32| {
-        let key = |(what, record): (&u64, &Record)| {
-            (what * 64 + u64::from(record.node.0), u64::from(value(record)))
-        };
-        numbers.iter().zip(records).map(key).collect::<Vec<_>>()
-    };
-    columns.add_deltas("micros", by(|record| record.time / 1000));
-    columns.add_deltas("step", by(|record| u64::from(record.step)));
-    columns.add("back", by(|record| u64::from(back(record))));
-    columns.add("what", numbers.iter().copied());
-    columns.add("kind", records.iter().map(|record| kind(record.what, names)));
-    columns.add("node", by(|record| u64::from(record.node.0)));
-    columns.add("peer", by(|record| u64::from(record.peer.0)));
-    columns.add_keyed("term", keyed(|record| record.term));
-    columns.add_keyed("a", keyed(|record| record.a));
-    columns.add_keyed("b", keyed(|record| record.b));
-    whats
-}
-
-/// How many steps back the cause of a record is. 0 if there is none.
-fn back(record: &Record) -> u32 {
-    if record.cause == 0 { 0 } else { record.step.saturating_sub(record.cause) }
-}
-
-/// Distinguishes records with the same name: the kind of a message, the role of a node, and so on. The numbers follow
-/// the order in `whitewater_check::observe` and `whitewater_sim::trace`.
-fn kind(what: What, names: &[MessageName]) -> u64 {
-    if let Some(message) = what.message() {
-        let named = |name| names.binary_search(&name).map_or(Kind::Other.row(), |place| Kind::COUNT + place);
-        return if let Kind::Named(name) = message { named(name) } else { message.row() } as u64;
-    }
-    #[expect(clippy::wildcard_enum_match_arm, reason = "all other names stand for one kind of record")]
-    match what {
-        What::Became(role) => role as u64,
-        What::Partitioned(shape) => shape as u64,
-        What::Disk(state) => state as u64,
-        What::Clogged(direction) => direction as u64,
-        _ => 0,
-    }
 }
 
 fn write_flights(columns: &mut Columns, film: &Film) {

@@ -7,12 +7,14 @@
 //! With more than nine nodes there are only two columns: this node, and the leader.
 
 use crate::acts;
+use crate::describe::{entry_count, words};
 use crate::page::{Page, Style};
-use crate::trace::{Sieve, act_at, entries, is_everywhere, is_heartbeat, seconds, words};
+use crate::trace::{Sieve, is_everywhere, is_heartbeat, seconds, text_at};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::plan::TimelineAct;
 use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{Record, What};
@@ -259,8 +261,7 @@ impl<'a> Writer<'a> {
     fn take(&mut self, place: usize) {
         let record = &self.records[place];
         if !self.sieve.passes(record) || self.is_told_by_its_act(place) {
-            if record.what == What::Received(Kind::AppendEntries) && is_heartbeat(Kind::AppendEntries, record)
-            {
+            if record.what == What::Received(Kind::AppendEntries) && is_heartbeat(record) {
                 self.end_group();
                 *self.beats.entry(record.peer).or_default() += 1;
             }
@@ -283,7 +284,7 @@ impl<'a> Writer<'a> {
     /// Returns true if the act after this record says the same.
     fn is_told_by_its_act(&self, place: usize) -> bool {
         let record = &self.records[place];
-        let is_plain = record.what == What::Crashed && record.a + record.b == 0
+        let is_plain = record.event() == TraceEvent::Crashed { survived: 0, lost: 0 }
             || matches!(
                 record.what,
                 What::ElectionTimeout
@@ -307,9 +308,9 @@ impl<'a> Writer<'a> {
         let record = &self.records[first];
         let (whom, text) = if record.what == What::Act {
             let whom = acts::found(self.records, first, self.timeline);
-            (whom, act_at(self.records, first, self.timeline))
+            (whom, text_at(self.records, first, self.timeline))
         } else if is_everywhere(record.what) {
-            (0, words(record))
+            (0, text_at(self.records, first, self.timeline))
         } else {
             (record.node.bit(), format!("{:<3} {}", record.node.to_string(), told(self.records, &group)))
         };
@@ -347,12 +348,14 @@ fn told(records: &[Record], group: &[usize]) -> String {
         let is_run = matches!(what, What::Applied | What::Replied);
         let run = rest.iter().take_while(|place| is_run && records[**place].what == what).count().max(1);
         let last = &records[rest[run - 1]];
-        parts.push(match (run, what) {
-            (1, _) => words(&records[first]),
-            (_, What::Applied) => {
-                format!("applies {} from [{}] to [{}]", entries(run as u32), records[first].term, last.term)
+        parts.push(match (run, records[first].event(), last.event()) {
+            (2.., TraceEvent::Applied { index: from, .. }, TraceEvent::Applied { index: to, .. }) => {
+                format!("applies {} from [{from}] to [{to}]", entry_count(run as u32))
             }
-            (_, _) => format!("answers {run} requests, the last one c{}#{}", last.a, last.b),
+            (2.., _, TraceEvent::Replied { request, .. }) => {
+                format!("answers {run} requests, the last one {request}")
+            }
+            _ => words(&records[first]),
         });
         rest = &rest[run..];
     }

@@ -7,17 +7,16 @@
 pub mod columns;
 
 use crate::acts;
+use crate::describe::{message_text, words, words_with_links};
 use crate::page::Page;
 use crate::trace::columns::Table;
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_campaign::film::tape::{arrived, left};
-use whitewater_check::observe::{Kind, Role};
+use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
 use whitewater_sim::administered::Administered;
-use whitewater_sim::plan::{Direction, TimelineAct};
-use whitewater_sim::text::{names, rate, span};
-use whitewater_sim::trace::{DiskState, Record, Shape, What};
-use whitewater_sim::words::Transferred;
+use whitewater_sim::decoded::{LinkState, Payload, TraceEvent, TracedMessage};
+use whitewater_sim::plan::TimelineAct;
+use whitewater_sim::trace::{Record, What};
 
 /// The amount of a trace that is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +32,11 @@ pub enum Form {
 pub fn lines(records: &[Record], timeline: &[TimelineAct], form: Form) -> Vec<String> {
     match form {
         Form::Short => short(records, timeline).lines(),
-        Form::Full => (0..records.len()).map(|place| line_at(records, place, timeline)).collect(),
+        Form::Full => records
+            .iter()
+            .zip(texts(records, timeline))
+            .map(|(record, text)| in_columns(record, &text))
+            .collect(),
     }
 }
 
@@ -64,16 +67,27 @@ pub(crate) fn shown(records: &[Record]) -> impl Iterator<Item = usize> {
 
 /// A record of the trace as a line.
 pub(crate) fn line_at(records: &[Record], place: usize, timeline: &[TimelineAct]) -> String {
-    let record = &records[place];
-    match record.what == What::Act {
-        true => in_columns(record, &act_at(records, place, timeline)),
-        false => line(record),
-    }
+    in_columns(&records[place], &text_at(records, place, timeline))
 }
 
-/// Describes the act at this position of the trace.
-pub(crate) fn act_at(records: &[Record], place: usize, timeline: &[TimelineAct]) -> String {
-    acts::line(records[place].a, timeline, acts::found(records, place, timeline))
+/// Describes the record at this position of the trace, without its time and node.
+pub(crate) fn text_at(records: &[Record], place: usize, timeline: &[TimelineAct]) -> String {
+    if let TraceEvent::Act { number } = records[place].event() {
+        return acts::line(number, timeline, acts::found(records, place, timeline));
+    }
+    words_with_links(&records[place], || LinkState::after(&records[..=place]))
+}
+
+/// [`text_at`] for every position, in one pass.
+pub(crate) fn texts(records: &[Record], timeline: &[TimelineAct]) -> impl Iterator<Item = String> {
+    let mut links = LinkState::default();
+    records.iter().enumerate().map(move |(place, record)| {
+        links.apply(place, record);
+        match record.what == What::Act {
+            true => text_at(records, place, timeline),
+            false => words_with_links(record, || links.clone()),
+        }
+    })
 }
 
 /// A record as a line. For an act, the line only has its number.
@@ -104,7 +118,7 @@ pub(crate) fn is_everywhere(what: What) -> bool {
 #[derive(Debug)]
 pub(crate) struct Sieve {
     /// For each pair of nodes, the content of the last reply.
-    replies: BTreeMap<(NodeId, NodeId), (u32, u32, u32)>,
+    replies: BTreeMap<(NodeId, NodeId), Option<TracedMessage>>,
     /// The steps in which a request was refused.
     refused: BTreeSet<u32>,
 }
@@ -120,12 +134,12 @@ impl Sieve {
     pub(crate) fn passes(&mut self, record: &Record) -> bool {
         match record.what {
             What::Received(Kind::AppendEntriesReply) => {
-                let says = (record.term, record.a, record.b);
+                let says = record.event().message();
                 self.replies.insert((record.node, record.peer), says) != Some(says)
             }
-            What::Received(kind) => !is_heartbeat(kind, record),
+            What::Received(_) => !is_heartbeat(record),
             What::Lost(Kind::AppendEntriesReply) => false,
-            What::Lost(kind) => !is_heartbeat(kind, record),
+            What::Lost(_) => !is_heartbeat(record),
             What::Requested => !self.refused.contains(&record.step),
             What::Sent(_) => Administered::of(record).is_some(),
             What::Interval
@@ -174,181 +188,20 @@ impl Sieve {
 }
 
 /// Returns true for an AppendEntries without entries.
-pub(crate) fn is_heartbeat(kind: Kind, record: &Record) -> bool {
-    kind == Kind::AppendEntries && record.b == 0
-}
-
-/// Describes an event, without its time and node. For an act, the text only has its number.
-pub(crate) fn phrase(record: &Record) -> String {
-    words(record)
+pub(crate) fn is_heartbeat(record: &Record) -> bool {
+    record.event().payload().is_some_and(Payload::is_heartbeat)
 }
 
 /// The message that a record is about, without sender and receiver. Empty for other records.
 pub(crate) fn message_at(record: &Record) -> String {
-    let kind = left(record.what).map(|(kind, _)| kind).or(arrived(record.what));
-    kind.map_or(String::new(), |kind| message(kind, record))
-}
-
-/// Describes an event, without its time and node.
-pub(crate) fn words(record: &Record) -> String {
-    let Record { term, a, b, peer, .. } = *record;
-    if let Some(what) = Administered::of(record) {
-        return administered(what, record);
-    }
-    match record.what {
-        What::Started if b == 0 => format!("starts in term {term} with {}", entries(a)),
-        What::Started => {
-            format!("starts in term {term} with a snapshot up to [{b}] and {}", entries(a.saturating_sub(b)))
-        }
-        What::ElectionTimeout => "election timer runs out".to_owned(),
-        What::Interval if a == 0 => "interval timer runs out".to_owned(),
-        What::Interval => format!("timer {} runs out", a - 1),
-        What::Received(kind) => format!("<- {peer}  {}", message(kind, record)),
-        What::Requested => format!("gets request c{a}#{b}"),
-        What::Durable => "sync is done".to_owned(),
-        What::Sent(kind) => format!("-> {peer}  {}", message(kind, record)),
-        What::Lost(kind) => format!("-> {peer}  {}  (lost)", message(kind, record)),
-        What::Cut(kind) => format!("-> {peer}  {}  (the link is cut)", message(kind, record)),
-        What::Severed(kind) => {
-            format!("<- {peer}  {}  (on its way when the link was cut)", message(kind, record))
-        }
-        What::Dropped(kind) => format!("-> {peer}  {}  (dropped by an act)", message(kind, record)),
-        What::Held(kind) => format!("-> {peer}  {}  (held back by an act)", message(kind, record)),
-        What::Missed(kind) => format!("<- {peer}  {}  (the node is down)", message(kind, record)),
-        What::Wrote if b == 0 => format!("writes term {term}"),
-        What::Wrote => format!("writes {} from [{a}] on", entries(b)),
-        What::WroteSnapshot if a == b => format!("writes a snapshot up to [{a}] of term {term}"),
-        What::WroteSnapshot => {
-            format!("writes a snapshot up to [{a}] of term {term}, with the state after [{b}]")
-        }
-        What::Restored if a == b => format!("restores the state up to [{a}] from a snapshot"),
-        What::Restored => format!("restores the state up to [{b}] from a snapshot up to [{a}]"),
-        What::Syncing => "waits for its disk".to_owned(),
-        What::Synced if a == 1 => "1 written record is durable".to_owned(),
-        What::Synced => format!("{a} written records are durable"),
-        What::Applied if a == 0 => format!("applies [{term}], no command"),
-        What::Applied => format!("applies [{term}] c{a}#{b}"),
-        What::Replied => format!("answers c{a}#{b}, applied at [{term}]"),
-        What::Refused => format!("refuses c{a}#{b}"),
-        What::Became(role) => format!("is {} in term {term}, log ends at [{a}]", part(role)),
-        What::Committed => format!("commit index {a} -> {b}"),
-        What::Truncated => format!("cuts its log after [{a}], it ended at [{b}]"),
-        What::Crashed if a + b == 0 => "crashes".to_owned(),
-        What::Crashed => format!("crashes: {b} of {} lost", unsynced(a + b)),
-        What::Paused => "is paused".to_owned(),
-        What::Resumed => "resumes".to_owned(),
-        What::Partitioned(shape) => cut(shape, u64::from(b) << 32 | u64::from(a)),
-        What::Healed => "all links work again".to_owned(),
-        What::Released if a == 1 => "1 held message is released".to_owned(),
-        What::Released => format!("{a} held messages are released"),
-        What::Act => acts::line(a, &[], 0),
-        What::Torn => format!("a record is torn: {a} of its {} can be read, in part", entries(b)),
-        What::Failed => "a write or sync fails".to_owned(),
-        What::Halted => "stops by itself".to_owned(),
-        What::DidNotStart => "does not start: its disk holds damaged records".to_owned(),
-        What::Disk(state) => disk(state).to_owned(),
-        What::Clogged(Direction::Both) => "messages to and from it are held".to_owned(),
-        What::Clogged(Direction::In) => "messages to it are held".to_owned(),
-        What::Clogged(Direction::Out) => "messages from it are held".to_owned(),
-        What::Unclogged => "its held messages are released".to_owned(),
-        What::ClockRate if b > 0 => format!("its clock jumps ahead by {}", span(u64::from(b) * 1_000_000)),
-        What::ClockRate => format!("its clock runs at {}", rate(a)),
-        What::Asked => format!("a client asks for c{a}#{b}"),
-        What::AskedAgain => format!("a client asks for c{a}#{b} again"),
-        What::RequestLost => format!("c{a}#{b} is lost on its way to it"),
-        What::AnswerLost => format!("its answer to c{a}#{b} is lost"),
-        What::Answered => format!("a client has the answer to c{a}#{b}"),
-        What::Settling => "faults end, the cluster settles".to_owned(),
-    }
-}
-
-/// Describes a message and its content, as far as the record holds it.
-pub(crate) fn message(kind: Kind, record: &Record) -> String {
-    let Record { term, a, b, .. } = *record;
-    let says = match kind {
-        // A message without a term, perhaps because its protocol has none.
-        Kind::Named(name) if term == 0 => return name.text().to_owned(),
-        Kind::RequestVote | Kind::Other | Kind::Named(_) => String::new(),
-        Kind::RequestVoteReply => match record.granted() {
-            Some(true) => ", granted".to_owned(),
-            Some(false) => ", refused".to_owned(),
-            None => String::new(),
-        },
-        Kind::AppendEntries if b == 0 => format!(", heartbeat after [{a}]"),
-        Kind::AppendEntries => format!(", {} after [{a}]", entries(b)),
-        Kind::AppendEntriesReply => match record.granted() {
-            Some(false) => ", rejected".to_owned(),
-            None if a == 0 => String::new(),
-            Some(true) | None => format!(", holds up to [{a}]"),
-        },
-        Kind::InstallSnapshot if b > 0 => format!(", piece {b} of that up to [{a}]"),
-        Kind::InstallSnapshot => format!(", up to [{a}]"),
-    };
-    format!("{} term {term}{says}", kind.name())
-}
-
-fn administered(what: Administered, record: &Record) -> String {
-    let (to, members) = (record.peer, Administered::members(record));
-    match what {
-        Administered::TransferAsked => format!("is asked to hand leadership over to {to}"),
-        Administered::TransferEnded(Transferred::Done) => {
-            format!("stops leading, which ends the transfer to {to}")
-        }
-        Administered::TransferEnded(Transferred::GaveUp) => {
-            format!("gives up the transfer to {to}, and leads on")
-        }
-        Administered::TransferEnded(Transferred::Refused) => format!("refuses the transfer to {to}"),
-        Administered::ChangeAsked => format!("is asked to change the members to {members}"),
-        Administered::Changed => format!("has committed the members {members}"),
-        Administered::ChangeRefused => "refuses to change the members now".to_owned(),
-        Administered::SnapshotAsked => "is asked to take a snapshot".to_owned(),
-    }
-}
-
-fn disk(state: DiskState) -> &'static str {
-    match state {
-        DiskState::Works => "its disk works again",
-        DiskState::Stalled => "its disk is stalled",
-        DiskState::Failing => "its disk fails",
-        DiskState::Full => "its disk is full",
-        DiskState::Damaged => "synced records of its disk are damaged",
-        DiskState::Wiped => "its disk is wiped",
-    }
-}
-
-/// Describes a partition. `nodes` is a bit set.
-fn cut(shape: Shape, nodes: u64) -> String {
-    let names = names(nodes);
-    match shape {
-        Shape::Isolated => format!("isolated: {names}"),
-        Shape::Deaf => format!("receive nothing: {names}"),
-        Shape::Mute => format!("reach nobody: {names}"),
-        Shape::Groups => format!("partitioned, with groups of {names}"),
-        Shape::Bridge => format!("two halves, connected only through {names}"),
-        Shape::Ring => "every node reaches its neighbours only".to_owned(),
-    }
-}
-
-/// A number of entries, as text.
-pub(crate) fn entries(count: u32) -> String {
-    format!("{count} {}", if count == 1 { "entry" } else { "entries" })
-}
-
-fn unsynced(count: u32) -> String {
-    format!("{count} unsynced {}", if count == 1 { "write" } else { "writes" })
-}
-
-fn part(role: Role) -> &'static str {
-    match role {
-        Role::Follower => "follower",
-        Role::Candidate => "candidate",
-        Role::Leader => "leader",
-    }
+    record.event().message().map_or(String::new(), message_text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use whitewater_check::observe::Role;
+    use whitewater_sim::trace::Shape;
 
     fn record(what: What, a: u32, b: u32) -> Record {
         let time = 2_318_104_999;
@@ -375,6 +228,14 @@ mod tests {
             "   2.318104s      87  n5   crashes: 2 of 3 unsynced writes lost",
         ];
         assert_eq!(lines, expected);
+    }
+
+    #[test]
+    fn a_write_without_entries_is_a_term_or_a_truncation() {
+        let text = |term, from| words(&Record { term, ..record(What::Wrote, from, 0) });
+        assert_eq!(text(3, 0), "writes term 3");
+        assert_eq!(text(0, 5), "truncates its log on disk after [4]");
+        assert_eq!(text(3, 1), "writes term 3 and truncates its log on disk after [0]");
     }
 
     #[test]
