@@ -1,0 +1,34 @@
+//! Measures how fast the HTML page of a run with 100,000 steps opens and draws. Needs chromedriver.
+//!
+//! `cargo bench -p whitewater-cli --bench page`
+
+#![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark prints its figures or panics")]
+
+#[expect(dead_code, reason = "the browser tests use the rest")]
+#[path = "../tests/browser/driver.rs"]
+mod driver;
+
+use assert_cmd::Command;
+use driver::Browser;
+use std::path::Path;
+
+fn main() {
+    let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("benchmark.html");
+    let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/campaign/long.json");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
+    command.args(["report", scenario, "--set", "run_for=112s", "-o"]).arg(&page).assert().success();
+    let browser = Browser::open(1400, 1000, false);
+    let open = (0..3).map(|_| browser.visit(&page)).min().unwrap();
+    // Draws at three scales, at twenty places each.
+    let script = "const { view, axis } = page, times = [];
+        for (const part of [1, 0.1, 0.002]) for (let i = 0; i < 20; i++) {
+          view.show(axis.length * i / 20, axis.length * (i / 20 + part));
+          const began = performance.now();
+          page.paint();
+          times.push(performance.now() - began);
+        }
+        return times.sort((a, b) => a - b)[times.length / 2];";
+    let frame = browser.ask(script).as_f64().unwrap();
+    println!("time to open, best of three: {open:.2?} (target: under 2s)");
+    println!("median frame time: {frame:.1}ms (target: under 25ms)");
+}
