@@ -99,6 +99,7 @@ impl Prefixes {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     fn prefixes(entries: &[(u64, u64)]) -> Prefixes {
         let mut prefixes = Prefixes::default();
@@ -155,7 +156,9 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(1_000))]
+        #![proptest_config(ProptestConfig {
+            cases: 1_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+        })]
 
         /// Compares two logs with a common start by ids and entry by entry, then copies the rest of one log by its ids.
         #[test]

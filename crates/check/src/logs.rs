@@ -221,6 +221,7 @@ pub(crate) struct Claim {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     /// A log that is stored in full, and the number of its entries that a snapshot covers.
     #[derive(Clone, Debug, Default)]
@@ -355,7 +356,9 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(1_000))]
+        #![proptest_config(ProptestConfig {
+            cases: 1_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+        })]
 
         /// A [`Log`] gives the same answers as two complete logs, and it never reads an entry that a snapshot covers.
         #[test]

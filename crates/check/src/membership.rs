@@ -137,6 +137,7 @@ impl fmt::Display for Command {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     fn membership() -> impl Strategy<Value = Membership> {
         let set = || 0..1_u64 << Membership::MAX_NODES;
@@ -148,6 +149,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn a_configuration_survives_as_a_command(members in membership()) {
             let command = members.to_command().expect("it has voters");

@@ -205,6 +205,7 @@ pub type Brief = MessageInfo;
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     fn look() -> impl Strategy<Value = Observation> {
         let role = prop::sample::select(vec![Role::Follower, Role::Candidate, Role::Leader]);
@@ -222,6 +223,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         /// Compares the result with a comparison field by field.
         #[test]
         fn looks_differ_when_any_field_does(a in look(), b in look()) {

@@ -3,6 +3,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_raft::quorum::{has_quorum, highest_held, majority};
 use whitewater_raft::{Entry, Index, Log, Mode, NodeId, Progress, Snapshot, Term};
 
@@ -158,6 +159,8 @@ fn happens() -> impl Strategy<Value = Happens> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn a_splice_does_what_taking_the_list_apart_does(
         old in vec(1..5_u64, 0..8),

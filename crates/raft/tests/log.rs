@@ -2,6 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_raft::{Entry, Index, Log, Snapshot, Term};
 
 /// What happens to a log. Indexes are brought into range where they must be in it, and terms rise from that before.
@@ -167,6 +168,8 @@ fn agree_on_terms(log: &Log<u8>, model: &Model) -> Result<(), TestCaseError> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn a_log_does_what_a_list_of_entries_with_their_indexes_does(
         last_index in 0..4_u64,

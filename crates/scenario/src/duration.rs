@@ -111,6 +111,7 @@ impl Visitor<'_> for TimeVisitor {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     #[test]
     fn times_read_as_they_are_written() {
@@ -176,6 +177,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn what_is_shown_reads_back(nanos in 0..=DAY) {
             prop_assert_eq!(parse(&Shown(nanos).to_string()), Ok(nanos));

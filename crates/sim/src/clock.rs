@@ -75,6 +75,7 @@ mod tests {
     use super::*;
     use crate::chance::Purpose;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     const DAY: Nanos = 86_400_000_000_000;
 
@@ -110,6 +111,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn when_a_timer_fires_its_clock_has_gone_on_by_the_delay(
             rate in 1..=10 * TRUE_RATE,

@@ -33,8 +33,11 @@ fn ratio(time: Nanos, by: u32, per: u32, more: u32) -> Nanos {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn short_and_long_times_are_scaled_alike(time: u64, shift in 0_u32..64, by: u32, per in 1..=u32::MAX) {
             let time = time >> shift;

@@ -41,6 +41,7 @@ fn sweep(kept: &mut Vec<usize>, chunk: usize, try_in_order: Try<'_>) -> bool {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     /// Runs [`ddmin`], where `will_do` returns true for a set of positions that is enough.
     fn minimised(length: usize, will_do: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
@@ -63,6 +64,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn where_some_places_are_needed_these_are_left(
             length in 0..60_usize,

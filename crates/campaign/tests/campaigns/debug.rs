@@ -1,6 +1,7 @@
 //! The debugger against one that runs from the start for every single question.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use std::cell::RefCell;
 use std::fs;
 use std::ops::ControlFlow;
@@ -144,7 +145,9 @@ fn walked(sights: &[Sight], at: usize, one: Move) -> usize {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(12))]
+    #![proptest_config(ProptestConfig {
+        cases: 12, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+    })]
 
     #[test]
     fn any_moves_land_where_a_slow_debugger_lands(seed in 1..40_u64, moves in moves()) {

@@ -4,6 +4,7 @@ use super::contradiction::{contradiction, until, weakened};
 use super::{Call, Found, chains, imported, plain, told, without_appends};
 use crate::operation::{Operation, Value};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 #[path = "../../tests/clients/brute.rs"]
 mod brute;
@@ -90,7 +91,9 @@ fn calls(most: usize) -> impl Strategy<Value = Vec<Call>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 20_000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 20_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+    })]
 
     #[test]
     fn chains_and_search_agree_with_trying_every_order(calls in calls(7)) {

@@ -10,6 +10,7 @@ mod cluster;
 use brute::has_legal_order;
 use cluster::{Cluster, Flaw, Move, Tried};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_check::checks::Checks;
 use whitewater_check::judge::{Call, Judgement, judge};
 use whitewater_check::operation::Operation;
@@ -28,7 +29,9 @@ fn illegal(judgement: &Judgement) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 20_000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 20_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+    })]
 
     #[test]
     fn histories_drawn_from_a_log_satisfy_both(

@@ -13,6 +13,7 @@ use cluster::{Cluster, Flaw, Op};
 use history::{Event, Verdict, replay};
 use judge::{judge, named};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_check::property::Property;
 
 fn ops(most: usize) -> impl Strategy<Value = Vec<Op>> {
@@ -28,7 +29,9 @@ fn play(nodes: usize, compacts: bool, flaw: Option<Flaw>, ops: &[Op]) -> Vec<Eve
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 300, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+    })]
 
     #[test]
     fn legal_histories_pass_both(nodes in 1..6usize, compacts: bool, ops in ops(120)) {

@@ -90,6 +90,7 @@ fn number(text: &str) -> (usize, Option<String>) {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     fn json(text: &str) -> String {
         let mut json = text.to_owned();
@@ -116,6 +117,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn no_text_makes_it_panic(text in r#"[\[\]{}"',:\\/*+.0xa1é\n ]{0,40}"#) {
             json(&text);

@@ -218,6 +218,7 @@ impl Reader<'_> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     const TEXT: &str = r#" {"a": [1, {"b": "x\"}"}, []], "a": true, "c\n": {} } "#;
 
@@ -255,6 +256,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn no_text_makes_it_panic(text in r#"[\[\]{}",:\\ a1é]{0,40}"#) {
             if let Ok(tree) = Node::read(&text) {

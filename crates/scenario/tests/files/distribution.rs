@@ -1,6 +1,7 @@
 //! Distributions keep their promises: mean, quantiles, order, ends, text, and the meaning of a seed.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_scenario::distribution::Distribution;
 
 const MS: u64 = 1_000_000;
@@ -120,6 +121,8 @@ fn any_law() -> impl Strategy<Value = Distribution> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn more_bits_are_never_less_time(law in any_law(), a: u32, b: u32) {
         let (low, high) = (law.sample(a.min(b)), law.sample(a.max(b)));

@@ -2,6 +2,7 @@
 
 use crate::resolving::resolves;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
 
 /// A story with everything that the swarm scenario does not say, and a warning.
@@ -209,6 +210,8 @@ fn survives(text: &str) -> Result<(), TestCaseError> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn no_mutated_file_makes_it_panic(text in mutated()) {
         survives(&text)?;

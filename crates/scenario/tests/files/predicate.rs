@@ -1,6 +1,7 @@
 //! Predicates: what they say of a cluster, what they look like, and what is refused where.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::predicate::{ClusterView, Compare, Field, Group, NodeView, Predicate};
@@ -244,6 +245,8 @@ fn any_predicate() -> impl Strategy<Value = Predicate> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn what_is_shown_reads_back(predicate in any_predicate()) {
         let text = predicate.to_string();

@@ -1,6 +1,7 @@
 //! Settings beside a file: what they change, and where their mistakes are shown.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_scenario::chance::Chance;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::set::Setting;
@@ -161,6 +162,8 @@ fn hostile_settings_are_refused() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn no_argument_makes_it_panic(arguments in prop::collection::vec("(nodes|network|clients|timeline|chaos|x)?[a-z0-9.=\\[\\]{}\"é ]{0,12}(=[\\[\\]{}\"0-9a-z]{0,5})?", 0..3)) {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();

@@ -4,6 +4,7 @@ use super::*;
 use crate::chance::Purpose;
 use crate::words::StateName;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Command, NodeId};
 
@@ -404,7 +405,9 @@ impl Bench {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1_000))]
+    #![proptest_config(ProptestConfig {
+        cases: 1_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+    })]
 
     /// Compares the disk with one that replays all its records.
     #[test]

@@ -84,8 +84,11 @@ impl<T: Copy> Fifo<T> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         /// Compares the queue with a plain `VecDeque`.
         #[test]
         fn what_goes_in_comes_out_in_order(steps in prop::collection::vec(prop::option::of(0_u8..9), 0..60)) {

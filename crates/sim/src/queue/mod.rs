@@ -280,8 +280,11 @@ fn slot_of(entry: Entry) -> u64 {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn pops_by_time_and_then_in_the_order_of_scheduling(times in prop::collection::vec(0_u64..5, 0..50)) {
             let mut queue = EventQueue::default();
@@ -296,6 +299,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         /// Compares the queue with a plain list that is searched for its smallest event, while time goes on.
         #[test]
         fn near_and_far_events_come_in_order(
@@ -325,6 +330,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn what_is_cancelled_does_not_come_and_the_rest_keeps_its_order(
             near in prop::collection::vec(0_u64..1 << 22, 0..60),

@@ -2,6 +2,7 @@
 
 use super::*;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_check::types::At;
 
 /// An action on the states.
@@ -194,7 +195,9 @@ impl Bench {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
+    #![proptest_config(ProptestConfig {
+        cases: 2_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+    })]
 
     /// Compares the states with one machine for each node, with and without checks.
     #[test]

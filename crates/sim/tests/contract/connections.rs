@@ -2,6 +2,7 @@
 
 use crate::MS;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::chance::Chance;
@@ -147,7 +148,9 @@ fn act() -> impl Strategy<Value = Act> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(300))]
+    #![proptest_config(ProptestConfig {
+        cases: 300, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
+    })]
 
     #[test]
     fn whatever_happens_messages_arrive_in_order_and_without_gaps_until_the_connection_breaks(
