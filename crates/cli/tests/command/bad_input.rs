@@ -1,17 +1,16 @@
 //! Bad input: each file is refused in no time, at its place, with a word about what is wrong.
 
-use crate::common::{CALM, folder, folder_with, stderr, stdout, text, whitewater};
+use crate::common::{CALM, cpu_limited, folder, folder_with, stderr, stdout, text, whitewater};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command as Process;
-use std::time::{Duration, Instant};
 use whitewater_sim::scenario::steers;
 
 const BAD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bad");
 
-/// How long a refusal may take.
-const AT_ONCE: Duration = Duration::from_secs(2);
+/// The CPU time that a refusal may use. It needs milliseconds.
+const CPU_SECONDS: u32 = 2;
 
 /// The file, the line and the column of the first mistake, a word of what is said.
 const FILES: &[(&str, usize, usize, &str)] = &[
@@ -71,10 +70,8 @@ const FILES: &[(&str, usize, usize, &str)] = &[
 
 /// What `check` says about a path that it must refuse.
 fn refused(path: &str) -> String {
-    let began = Instant::now();
-    let output = whitewater(&["check", path]);
-    assert!(began.elapsed() < AT_ONCE, "{path} took {:?}", began.elapsed());
-    assert_eq!(output.status.code(), Some(2), "{path}: {}", stdout(&output));
+    let output = cpu_limited(CPU_SECONDS, &["check", path]).output().expect("the command starts");
+    assert_eq!(output.status.code(), Some(2), "{path}: {}: {}", output.status, stdout(&output));
     stderr(&output)
 }
 

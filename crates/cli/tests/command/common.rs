@@ -45,7 +45,21 @@ pub(crate) fn folder_with(name: &str, files: &[(&str, &str)]) -> PathBuf {
 
 /// The command with these arguments, not started yet; it does not see on which service the tests run.
 pub(crate) fn process(args: &[&str]) -> Command {
-    let mut process = Command::new(env!("CARGO_BIN_EXE_whitewater"));
+    isolated(Command::new(env!("CARGO_BIN_EXE_whitewater")), args)
+}
+
+/// Like [`process`], but on Unix it is killed after `seconds` of CPU time. Waiting for a core does not count.
+pub(crate) fn cpu_limited(seconds: u32, args: &[&str]) -> Command {
+    if !cfg!(unix) {
+        return process(args);
+    }
+    let mut shell = Command::new("sh");
+    let script = format!(r#"ulimit -t {seconds} && exec "$0" "$@""#);
+    shell.args(["-c", &script, env!("CARGO_BIN_EXE_whitewater")]);
+    isolated(shell, args)
+}
+
+fn isolated(mut process: Command, args: &[&str]) -> Command {
     process.args(args);
     for variable in ["GITHUB_ACTIONS", "GITHUB_STEP_SUMMARY", "GITHUB_WORKSPACE"] {
         process.env_remove(variable);

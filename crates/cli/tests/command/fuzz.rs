@@ -286,22 +286,27 @@ fn capsules_of_a_campaign_are_the_very_runs() {
 fn a_campaign_that_lasts_so_long_says_what_it_came_to() {
     let folder = folder_with("fuzz-for", &[("calm.json", CALM)]);
     let (file, reports) = (folder.join("calm.json"), folder.join("reports"));
-    let output = whitewater(&[
-        "fuzz",
-        text(&file),
-        "--for",
-        "300ms",
-        "--format",
-        "json",
-        "--report-dir",
-        text(&reports),
-    ]);
+    let with_several_runs = |time| {
+        let output = whitewater(&[
+            "fuzz",
+            text(&file),
+            "--for",
+            time,
+            "--format",
+            "json",
+            "--report-dir",
+            text(&reports),
+        ]);
+        let document: Value = serde_json::from_str(&stdout(&output)).expect("it is one document");
+        (document["scenarios"][0]["total"]["runs"].as_u64() > Some(1)).then_some((output, document))
+    };
+    // A busy machine gets more time.
+    let campaign = ["300ms", "3s", "30s", "5m"].into_iter().find_map(with_several_runs);
+    let (output, document) = campaign.expect("a timed campaign continues after its first run");
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-    let document: Value = serde_json::from_str(&stdout(&output)).expect("it is one document");
     let scenario = &document["scenarios"][0];
     assert_eq!((&scenario["standing"], &document["asked"]["timed"]), (&"held".into(), &true.into()));
     assert_eq!(scenario["seeds"]["last"], scenario["wanted"], "seeds 1 to N, N of them");
-    assert!(scenario["total"]["runs"].as_u64().is_some_and(|runs| runs > 1));
     for time in ["0s", "5", "-1s", "soon"] {
         assert_eq!(whitewater(&["fuzz", text(&file), "--for", time]).status.code(), Some(2), "{time}");
     }

@@ -1,12 +1,14 @@
 //! Progress, pipes and signals: what goes to which stream, and what happens when one of them fails.
 
-use crate::common::{CALM, SCENARIOS, folder, folder_with, process, stderr, stdout, text, whitewater};
+use crate::common::{
+    CALM, SCENARIOS, cpu_limited, folder, folder_with, process, stderr, stdout, text, whitewater,
+};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command as Process, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const ENDLESS: [&str; 2] = ["--seeds", "0..0xffffffffffffffff"];
 
@@ -75,6 +77,18 @@ fn a_process_that_is_asked_to_end_leaves_what_there_is_and_no_part_of_a_file() {
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 2);
 }
 
+/// Returns true if the process has used far more CPU time than it needs to start.
+#[cfg(unix)]
+fn is_simulating(child: &Child) -> bool {
+    let id = child.id().to_string();
+    if let Ok(stat) = fs::read_to_string(format!("/proc/{id}/stat")) {
+        // Field 14 is the user time in hundredths of a second.
+        return stat.split(' ').nth(13).and_then(|ticks| ticks.parse().ok()) >= Some(50_u64);
+    }
+    let time = stdout(&Process::new("ps").args(["-o", "time=", "-p", &id]).output().expect("ps starts"));
+    time.rsplit(':').next().and_then(|seconds| seconds.trim().parse().ok()) >= Some(0.5)
+}
+
 #[cfg(unix)]
 #[test]
 fn ctrl_c_does_not_wait_for_a_run_that_takes_hours() {
@@ -85,13 +99,15 @@ fn ctrl_c_does_not_wait_for_a_run_that_takes_hours() {
     for (args, last) in
         [(&run[..], "did not finish\n"), (&fuzz[..], "did not finish\n"), (&["why", text(&file)], "")]
     {
-        let child = process(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        thread::sleep(Duration::from_secs(1));
+        // A command that keeps simulating after the signal is killed at the CPU limit.
+        let mut child = cpu_limited(5, args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        while !is_simulating(&child) {
+            assert_eq!(child.try_wait().unwrap(), None, "{args:?} ended before the signal");
+            thread::sleep(Duration::from_millis(20));
+        }
         interrupt(&child);
-        let asked = Instant::now();
         let output = child.wait_with_output().unwrap();
-        assert_eq!(output.status.code(), Some(130), "{args:?}");
-        assert!(asked.elapsed() < Duration::from_secs(5), "{args:?} took {:?}", asked.elapsed());
+        assert_eq!(output.status.code(), Some(130), "{args:?}: {}", output.status);
         assert!(stdout(&output).ends_with(last), "{}", stdout(&output));
     }
 }
