@@ -21,6 +21,7 @@ mod undone;
 mod waives;
 
 use std::collections::BTreeMap;
+use std::sync::RwLock;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
@@ -69,7 +70,8 @@ impl System for Probing {
 
     fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
         let number = choice.options.get("script").copied().ok_or(Unsupported("which script?".into()))?;
-        Ok(Self(SCRIPTS[number as usize], choice.options.get("case").copied().unwrap_or(0)))
+        let script = SCRIPTS.read().expect("no writer panics")[number as usize];
+        Ok(Self(script, choice.options.get("case").copied().unwrap_or(0)))
     }
 
     fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Probe>) -> Probe {
@@ -147,52 +149,8 @@ impl Replica for Probe {
     }
 }
 
-const SCRIPTS: [Script; 44] = [
-    idle,
-    sync_then_send,
-    two_async_syncs,
-    writes_without_sync,
-    timers::sets_and_cancels_timers,
-    leads_after_sync,
-    sends_three,
-    applies::with_a_gap,
-    panics,
-    leaves_a_gap_in_the_log,
-    sends_to_itself,
-    timers::waits_as_luck_has_it,
-    timers::ticks,
-    mishaps::syncs_and_sends,
-    mishaps::goes_on_whatever_happens,
-    mishaps::ticks,
-    mishaps::tells_the_time,
-    mishaps::sends_more_than_fits,
-    mishaps::answers_reads_at_once,
-    mishaps::answers_writes_at_once,
-    mishaps::leaves_a_gap_after_a_sync,
-    applies::one_by_one,
-    applies::all_at_once,
-    snapshots::captures,
-    snapshots::loses_some,
-    snapshots::stores,
-    snapshots::sends_a_snapshot,
-    snapshots::restores_nothing,
-    snapshots::stores_on_a_full_disk,
-    mishaps::sends_on_and_on,
-    mishaps::applies_on_and_on,
-    mishaps::answers_on_and_on,
-    mishaps::answers_very_much,
-    waives::commits_alone,
-    single::sends_by_option,
-    named::sends_the_case,
-    timers::sets_numbered_timers,
-    kept::keeps,
-    kept::keeps_on_a_broken_disk,
-    pre_votes::answers_a_pre_vote,
-    contact::leads_for_a_while,
-    traffic::leads_and_sends,
-    explored::passes_on,
-    explored::depends_on_more,
-];
+/// The script of each plan made so far. Options are numbers, so a plan holds an index into this list.
+static SCRIPTS: RwLock<Vec<Script>> = RwLock::new(Vec::new());
 
 /// Runs a script for 100 ms with a timeline of acts at fixed times, and with the network and the disk taking
 /// a fixed time.
@@ -212,8 +170,10 @@ fn run_for(course: &mut Simulation<Probing>, script: Script, acts: &[(u64, Act, 
 }
 
 fn plan(script: Script, acts: &[(u64, Act, Option<u64>)]) -> Plan {
-    let number = SCRIPTS.iter().position(|known| std::ptr::fn_addr_eq(*known, script));
-    let number = number.expect("the script is listed") as u64;
+    let mut scripts = SCRIPTS.write().expect("no writer panics");
+    let number = scripts.len() as u64;
+    scripts.push(script);
+    drop(scripts);
     let at = |(time, act, lasts): &(u64, Act, Option<u64>)| TimelineAct {
         due: Due::At(time * MS),
         act: act.clone(),
@@ -221,8 +181,6 @@ fn plan(script: Script, acts: &[(u64, Act, Option<u64>)]) -> Plan {
         standing: false,
         note: None,
     };
-    // The last scripts are about clients; the others are better off without.
-    let asks_every = if number < 17 { 1_000 } else { 100 };
     Plan {
         name: "contract".into(),
         seed: 1,
@@ -244,7 +202,7 @@ fn plan(script: Script, acts: &[(u64, Act, Option<u64>)]) -> Plan {
         disk: DiskPlan { sync: Distribution::constant(5 * MS), crash_leaves: CrashLeaves::Some },
         clock: ClockPlan::default(),
         stored: Vec::new(),
-        clients: vec![ClientPlan { reads: Chance::ALWAYS, ..ClientPlan::writers(1, asks_every * MS) }],
+        clients: vec![ClientPlan { reads: Chance::ALWAYS, ..ClientPlan::writers(1, 100 * MS) }],
         timeline: acts.iter().map(at).collect(),
         chaos: Vec::new(),
         measures: Vec::new(),

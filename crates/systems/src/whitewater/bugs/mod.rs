@@ -152,8 +152,9 @@ pub fn find(name: &str) -> Option<&'static Bug> {
 pub(super) fn planted<'a>(
     names: impl Iterator<Item = &'a str>,
 ) -> Result<(Rules<Command>, Driver), Unsupported> {
-    const PAPER: Rules<Command> = Rules::PAPER;
-    let (paper, mut rules, mut driver) = (PAPER, PAPER, Driver::Honest);
+    // Each use of a constant may give its functions other addresses, so all tables are copies of one value.
+    let paper = Rules::PAPER;
+    let (mut rules, mut driver) = (paper, Driver::Honest);
     for name in names {
         let bug = find(name).ok_or_else(|| Unsupported(format!("whitewater has no bug `{name}`")))?;
         let clash = match bug.plant {
