@@ -125,13 +125,19 @@ fn every_system_that_takes_snapshots_stays_upright_when_it_does_little_else() {
 
 /// What seeds stand for. A change here voids every capsule and every seed that anybody has noted down, so it
 /// needs a reason in its commit. Run in debug and release, these are the same.
-const GOLDEN: [(&str, &str, u64, u64); 7] = [
+const GOLDEN: [(&str, &str, u64, u64); 13] = [
     ("partition/split-brain.json", "whitewater", 42, 0x9a10_115a_bdbc_4e45),
     ("partition/split-brain.json", "noraft", 42, 0x7577_28f5_4110_fa7a),
     ("campaign/default.json", "whitewater", 0, 0x8178_e163_cdb7_4cbd),
     ("campaign/default.json", "whitewater", u64::MAX, 0x570b_adab_e8fe_efd6),
     ("campaign/default.json", "noraft", 7, 0x33fd_1e42_1441_a8fd),
     ("campaign/snapshots.json", "whitewater", 3, 0x843f_587f_605c_5f24),
+    ("campaign/membership.json", "whitewater", 1, 0x5a99_e3e4_ed3d_df7f),
+    ("campaign/membership.json", "whitewater", 2, 0x1bf9_35ec_1735_1aca),
+    ("campaign/production.json", "whitewater", 1, 0xf4e3_2d32_58b5_8b73),
+    ("campaign/production.json", "whitewater", 2, 0x4100_6ea6_36c3_ec32),
+    ("campaign/leases.json", "whitewater", 1, 0xec70_1ceb_4277_83ed),
+    ("campaign/leases.json", "whitewater", 2, 0xa8dc_60ad_209c_7072),
     ("power/total-loss.json", "whitewater", 5, 0x2cc8_aa02_cff3_4b8d),
 ];
 
