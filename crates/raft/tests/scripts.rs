@@ -1,5 +1,5 @@
 //! Golden scripts: `scripts/*.txt`. The file name is the claim; prose stands above each command, and what the
-//! command did stands below it. `WHITEWATER_BLESS=1` writes down what happens now.
+//! command did stands below it. `UPDATE_EXPECT=1` writes down what happens now.
 //!
 //! | command | meaning |
 //! |---|---|
@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 
 use common::cluster::Cluster;
 use common::{Server, n, no_ops, notation};
+use expect_test::expect_file;
 use whitewater_raft::{HardState, NodeId, Rules, Stored, Term};
 
 fn folder() -> PathBuf {
@@ -191,27 +192,10 @@ fn replay(script: &str) -> String {
     replayed
 }
 
-/// The first lines that differ, with what comes before them.
-fn difference(expected: &str, actual: &str) -> Option<String> {
-    let at = expected.lines().zip(actual.lines()).take_while(|(expected, actual)| expected == actual).count();
-    let from = |text: &str| text.lines().skip(at).take(4).collect::<Vec<_>>().join("\n    ");
-    let before = expected.lines().take(at).skip(at.saturating_sub(4)).collect::<Vec<_>>().join("\n    ");
-    let text = || {
-        let (line, expected, actual) = (at + 1, from(expected), from(actual));
-        format!("line {line}, after\n    {before}\nexpected\n    {expected}\nhappened\n    {actual}")
-    };
-    (expected != actual).then(text)
-}
-
 fn check(name: &str) {
     let path = folder().join(format!("{name}.txt"));
     let script = std::fs::read_to_string(&path).unwrap();
-    let replayed = replay(&script);
-    if std::env::var_os("WHITEWATER_BLESS").is_some() {
-        std::fs::write(&path, replayed).unwrap();
-    } else if let Some(difference) = difference(&script, &replayed) {
-        panic!("{name}: {difference}\n(WHITEWATER_BLESS=1 writes down what happened)");
-    }
+    expect_file![path].assert_eq(&replay(&script));
 }
 
 macro_rules! scripts {
@@ -249,7 +233,7 @@ fn every_script_is_a_test() {
 #[test]
 fn a_script_with_a_wrong_line_is_refused() {
     let script = "> cluster 1\nn1@0 follower last=0@0 commit=0\n\n> timeout n1\nn1@7 leader\n";
-    let difference = difference(script, &replay(script)).unwrap();
-    assert!(difference.starts_with("line 5, after"), "{difference}");
-    assert!(difference.contains("n1@1 leader last=1@1 commit=0"), "{difference}");
+    let replayed = replay(script);
+    assert_eq!(script.lines().zip(replayed.lines()).position(|(old, new)| old != new), Some(4));
+    assert!(replayed.contains("n1@1 leader last=1@1 commit=0"), "{replayed}");
 }

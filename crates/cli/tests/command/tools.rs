@@ -1,6 +1,7 @@
 //! What a person does before and beside running: check, start anew, list, set values, read other formats.
 
 use crate::common::{CALM, SCENARIOS, folder, folder_with, stderr, stdout, text, whitewater};
+use expect_test::expect_file;
 use serde_json::Value;
 use std::fs;
 
@@ -251,11 +252,7 @@ fn lines_of_json_hold_what_the_document_holds() {
 fn the_reference_of_scenario_files_is_fresh_and_its_links_lead_somewhere() {
     let file = format!("{SCENARIOS}/README.md");
     let written = stdout(&whitewater(&["schema", "--format", "markdown"]));
-    if std::env::var_os("WHITEWATER_BLESS").is_some() {
-        fs::write(&file, &written).unwrap();
-    }
-    let committed = fs::read_to_string(&file).unwrap_or_default();
-    assert!(committed == written, "set WHITEWATER_BLESS=1 and run this test again to renew {file}");
+    expect_file![file].assert_eq(&written);
     let chapters: Vec<String> = written
         .lines()
         .filter_map(|line| line.strip_prefix("## "))

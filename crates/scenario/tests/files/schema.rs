@@ -3,6 +3,7 @@
 //! The judge below knows the keywords that the schema uses and panics at any other, so that nothing in the
 //! schema goes unjudged.
 
+use expect_test::expect_file;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -154,18 +155,8 @@ fn folder() -> PathBuf {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the test reads and renews a committed file")]
 fn the_committed_schema_is_fresh() {
-    let file = folder().join("scenario.schema.json");
-    if std::env::var_os("WHITEWATER_BLESS").is_some() {
-        std::fs::write(&file, schema()).expect("the schema can be written");
-    }
-    let committed = std::fs::read_to_string(&file).unwrap_or_default();
-    assert!(
-        committed == schema(),
-        "set WHITEWATER_BLESS=1 and run this test again to renew {}",
-        file.display()
-    );
+    expect_file![folder().join("scenario.schema.json")].assert_eq(&schema());
 }
 
 /// The files of scenarios below a folder.
