@@ -1,16 +1,18 @@
 //! Runs a fixed set of seeds on many threads. Each thread takes the next run until none is left.
 //!
-//! The threads share a counter, and send their results over a channel to the thread that called [`run()`].
+//! The threads share the scheduler, and send their results over a channel to the caller of [`run()`].
 
 use crate::batch::Batch;
+use crate::shard::Shard;
 use crate::summary::Summary;
+use crate::turns::Turns;
 use crate::twice::Difference;
 use crate::why::{Line, Story, filmed};
-use crate::worker::Worker;
+use crate::worker::{Worker, locked};
 use std::panic::resume_unwind;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 use whitewater_check::types::{At, NodeId};
@@ -72,13 +74,13 @@ pub fn run(
     abort: &AtomicBool,
     watch: &mut dyn FnMut(News<'_>),
 ) -> Vec<Summary> {
-    let jobs = Jobs::new(batches);
+    let turns = Mutex::new(Turns::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
     let (sender, results) = sync_channel(BACKLOG);
     thread::scope(|scope| {
         let pulses: Vec<Arc<Pulse>> = (0..how.threads.max(1)).map(|_| Arc::default()).collect();
         let spawn = |pulse: &Arc<Pulse>| {
-            let (jobs, sender, pulse) = (&jobs, sender.clone(), Arc::clone(pulse));
-            scope.spawn(move || work(Worker::new(how.settings, pulse, abort), jobs, how, &sender))
+            let (turns, sender, pulse) = (&turns, sender.clone(), Arc::clone(pulse));
+            scope.spawn(move || work(Worker::new(how.settings, pulse, abort), batches, turns, how, &sender))
         };
         let workers: Vec<_> = pulses.iter().map(spawn).collect();
         drop(sender);
@@ -91,34 +93,6 @@ pub fn run(
     })
 }
 
-/// All runs of all batches, numbered from 0.
-struct Jobs<'a> {
-    batches: &'a [Batch<'a>],
-    /// For each batch, the number of runs in this batch and all batches before it.
-    ends: Vec<u128>,
-    next: AtomicU64,
-}
-
-impl<'a> Jobs<'a> {
-    fn new(batches: &'a [Batch<'a>]) -> Self {
-        let mut end = 0;
-        let ends = batches.iter().map(|batch| {
-            end += batch.seeds.count();
-            end
-        });
-        Self { batches, ends: ends.collect(), next: AtomicU64::new(0) }
-    }
-
-    /// Takes the next run. Returns its batch and its seed, or `None` if no run is left.
-    fn take(&self) -> Option<(usize, u64)> {
-        let job = u128::from(self.next.fetch_add(1, Ordering::Relaxed));
-        let batch = self.ends.partition_point(|end| *end <= job);
-        let begin = batch.checked_sub(1).map_or(0, |before| self.ends[before]);
-        let seeds = self.batches.get(batch)?.seeds;
-        Some((batch, seeds.first() + (job - begin) as u64))
-    }
-}
-
 /// The result of a run, on its way to the thread that collects results.
 struct Done {
     batch: usize,
@@ -127,9 +101,15 @@ struct Done {
 }
 
 /// One thread: does runs and sends their results until no run is left.
-fn work(mut worker: Worker<'_>, jobs: &Jobs<'_>, how: &How, sender: &SyncSender<Done>) {
-    while let Some((number, seed)) = worker.next(|| jobs.take()) {
-        let batch = &jobs.batches[number];
+fn work(
+    mut worker: Worker<'_>,
+    batches: &[Batch<'_>],
+    turns: &Mutex<Turns>,
+    how: &How,
+    sender: &SyncSender<Done>,
+) {
+    while let Some((number, seed)) = worker.next(|| locked(turns).take_sequentially()) {
+        let batch = &batches[number];
         let is_shown = how.settings.keep == Keep::All && batch.seeds.count() == 1;
         let result = worker.run(batch, seed, how.twice).map(|(mut verdict, difference)| {
             if verdict.outcome() == Outcome::Held && !is_shown {

@@ -1,7 +1,8 @@
-//! The order in which a campaign runs its seeds: one seed of each scenario in turn, lowest seeds first.
+//! The seed scheduler of `run` and `fuzz`.
 //!
-//! So no scenario waits for another. If the campaign ends early, its runs are the lowest seeds of each scenario, and
-//! the same runs can be repeated.
+//! `fuzz` takes one seed of each scenario in turn, so no scenario waits for another. `run` finishes one
+//! scenario before the next, so it can print results early. Both take the lowest seeds first: if a campaign
+//! ends early, the same runs can be repeated.
 
 use crate::seeds::SeedRange;
 use crate::shard::Shard;
@@ -48,6 +49,11 @@ impl Turns {
         None
     }
 
+    /// Like [`Turns::take`], but stays with a scenario until it has no seeds left.
+    pub(crate) fn take_sequentially(&mut self) -> Option<(usize, u64)> {
+        self.take().inspect(|(place, _)| self.turn = *place)
+    }
+
     /// The seeds of a scenario up to the last one that was taken. `None` if none was taken.
     #[must_use]
     pub fn taken(&self, place: usize) -> Option<SeedRange> {
@@ -68,6 +74,14 @@ mod tests {
         let all: Vec<_> = std::iter::from_fn(|| turns.take()).collect();
         assert_eq!(all, [(0, 1), (1, 8), (2, 5), (0, 2), (2, 6), (0, 3)]);
         assert_eq!(turns.taken(2), "5..6".parse().ok());
+    }
+
+    #[test]
+    fn sequential_order_finishes_each_scenario_first() {
+        let mut turns =
+            Turns::new(["1..3", "8..8", "5..6"].map(|seeds| seeds.parse().unwrap()), Shard::WHOLE);
+        let all: Vec<_> = std::iter::from_fn(|| turns.take_sequentially()).collect();
+        assert_eq!(all, [(0, 1), (0, 2), (0, 3), (1, 8), (2, 5), (2, 6)]);
     }
 
     #[test]

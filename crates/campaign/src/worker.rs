@@ -7,8 +7,8 @@
 use crate::batch::Batch;
 use crate::twice::{Difference, run_twice};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::replica::Unsupported;
@@ -82,4 +82,9 @@ fn new_runner(batch: &Batch<'_>, pulse: &Arc<Pulse>) -> Box<dyn Runner> {
     let mut runner = (batch.runner)();
     runner.show(Arc::clone(pulse));
     runner
+}
+
+/// Takes a lock. A poisoned lock is safe to use here, because no thread leaves its data half changed.
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -7,9 +7,10 @@ use crate::fuzz::{Begun, How, Job, Post, Progress, Records, Results};
 use crate::group::{Group, Groups};
 use crate::summary::Summary;
 use crate::turns::Turns;
+use crate::worker::locked;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
 use whitewater_sim::run::Pulse;
 
@@ -178,9 +179,4 @@ impl fmt::Debug for Shared {
 /// For each job, the summary of no run.
 fn empty_summaries(jobs: &[Job]) -> Vec<Summary> {
     jobs.iter().map(|job| Summary::of_batch(&job.batch())).collect()
-}
-
-/// Takes a lock. A poisoned lock is safe to use here, because no thread leaves its data half changed.
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
