@@ -21,7 +21,7 @@
 //! | Group failures of the same kind | [`group`], [`trail`] |
 //! | Run a campaign in a test | [`mod@assert`] |
 //! | Write files that are complete or absent | [`whole`] |
-//! | Measure how many seeds it takes to find a planted bug, and how small its run can be | [`zoo`], [`mod@smallest`] |
+//! | Measure how many seeds it takes to find a planted bug, and how small its run can be | [`zoo`], `scan`, [`mod@smallest`] |
 //!
 //! A summary does not depend on the number of threads or the order in which runs end: every value in it is a sum, a
 //! minimum or maximum, or belongs to a seed.
@@ -41,6 +41,7 @@ pub mod fuzz;
 pub mod group;
 pub mod replay;
 pub mod run;
+mod scan;
 pub mod seeds;
 pub mod shard;
 pub mod shrink;

@@ -5,17 +5,18 @@
 //! was possible. A bug that only makes a cluster slower does not show in a single run. For such a bug, a campaign is
 //! judged as a whole, by its stalls and its bounds, and it grows until the bug shows.
 //!
-//! One thread runs a whole campaign, so the result does not depend on the number of threads.
+//! Runs count in the order of their seeds, so the result does not depend on the number of threads.
 
 use crate::batch::Batch;
+use crate::scan::scan;
 use crate::seeds::SeedRange;
 use crate::summary::Summary;
 use crate::truth::{Honesty, honest};
-use std::panic::resume_unwind;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread;
+use std::ops::Range;
+use std::sync::atomic::AtomicBool;
 use whitewater_check::property::{Class, Property};
 use whitewater_sim::plan::Plan;
+use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
@@ -122,13 +123,40 @@ impl Bag {
 ///
 /// Panics if the system refuses the batch, or if a worker thread has panicked.
 pub fn hunt(batch: &Batch<'_>, quarry: Quarry<'_>, how: &Hunting, abort: &AtomicBool) -> Bag {
-    let campaigns = in_each(batch, how, abort, |hunter, campaign| {
-        let first = campaign * how.seeds + 1;
+    let runs = match quarry {
+        Quarry::Violation(_) => how.seeds,
+        Quarry::Delay => SIZES.into_iter().rfind(|size| *size <= how.seeds).unwrap_or(0),
+    };
+    let worker = || {
+        let mut runner = (batch.runner)();
+        move |seed| run(runner.as_mut(), batch.plan(seed))
+    };
+    let fold = |(caught, verdicts): &mut (Caught, Vec<Verdict>), seed, result| {
+        let verdict = accepted(result);
+        caught.runs += 1;
         match quarry {
-            Quarry::Violation(properties) => hunter.violation(properties, first, how.seeds),
-            Quarry::Delay => hunter.delay(first, how.seeds),
+            Quarry::Violation(properties) => {
+                note(caught, properties, &verdict);
+                has_every_class(caught, properties)
+            }
+            Quarry::Delay => {
+                verdicts.push(verdict);
+                if SIZES.contains(&caught.runs) {
+                    let what = delayed(&summary(batch, seed, verdicts));
+                    caught.outcome = what.map(|what| Sighting { seeds: caught.runs, what });
+                }
+                let is_over = caught.outcome.is_some() || caught.runs == runs;
+                if is_over {
+                    // The state of a campaign lives until all campaigns have ended.
+                    *verdicts = Vec::new();
+                }
+                is_over
+            }
         }
-    });
+    };
+    let seeds = (0..how.campaigns).map(|campaign| first_seeds(how, campaign, runs));
+    let campaigns =
+        scan(seeds, how.threads, abort, worker, fold).into_iter().map(|(caught, _)| caught).collect();
     Bag { campaigns }
 }
 
@@ -140,107 +168,53 @@ pub fn hunt(batch: &Batch<'_>, quarry: Quarry<'_>, how: &Hunting, abort: &Atomic
 /// As [`hunt`] does.
 #[must_use]
 pub fn untried(batch: &Batch<'_>, bag: &Bag, honesty: Honesty, how: &Hunting, abort: &AtomicBool) -> usize {
-    let idle = in_each(batch, how, abort, |hunter, campaign| {
-        let missed = bag.campaigns.get(campaign as usize).filter(|caught| caught.first().is_none());
-        let mut seeds = (campaign * how.seeds + 1..).take(missed.map_or(0, |caught| caught.runs as usize));
-        missed.is_some() && !seeds.any(|seed| hunter.is_changed(seed, honesty))
-    });
-    idle.into_iter().filter(|is_idle| *is_idle).count()
-}
-
-/// Does some work for each campaign, on as many threads as `how` says. Returns the results in the order of the campaigns.
-fn in_each<R: Send>(
-    batch: &Batch<'_>,
-    how: &Hunting,
-    abort: &AtomicBool,
-    work: impl Fn(&mut Hunter<'_>, u64) -> R + Sync,
-) -> Vec<R> {
-    let next = AtomicU64::new(0);
-    let work = || {
-        let mut hunter = Hunter { batch, abort, runner: (batch.runner)() };
-        let mut done = Vec::new();
-        loop {
-            let campaign = next.fetch_add(1, Ordering::Relaxed);
-            if campaign >= how.campaigns || abort.load(Ordering::Relaxed) {
-                return done;
-            }
-            done.push((campaign, work(&mut hunter, campaign)));
+    let missed = (0..how.campaigns).zip(&bag.campaigns).filter(|(_, caught)| caught.first().is_none());
+    let seeds = missed.map(|(campaign, caught)| first_seeds(how, campaign, caught.runs));
+    let worker = || {
+        let mut runner = (batch.runner)();
+        move |seed| {
+            let plan = batch.plan(seed);
+            let correct = honest(&plan, honesty, (0, None));
+            Ok(run(runner.as_mut(), plan)?.digest != run(runner.as_mut(), correct)?.digest)
         }
     };
-    let mut campaigns = thread::scope(|scope| {
-        let workers: Vec<_> = (0..how.threads.max(1)).map(|_| scope.spawn(work)).collect();
-        let join = |worker: thread::ScopedJoinHandle<'_, _>| {
-            worker.join().unwrap_or_else(|panic| resume_unwind(panic))
-        };
-        workers.into_iter().flat_map(join).collect::<Vec<_>>()
-    });
-    campaigns.sort_unstable_by_key(|(campaign, _)| *campaign);
-    campaigns.into_iter().map(|(_, result)| result).collect()
+    let fold = |changed: &mut bool, _, differs| {
+        *changed = accepted(differs);
+        *changed
+    };
+    scan(seeds, how.threads, abort, worker, fold).into_iter().filter(|changed| !changed).count()
 }
 
-/// One thread, with its own runner.
-struct Hunter<'a> {
-    batch: &'a Batch<'a>,
-    abort: &'a AtomicBool,
-    runner: Box<dyn Runner>,
+/// The first `count` seeds of a campaign.
+fn first_seeds(how: &Hunting, campaign: u64, count: u64) -> Range<u64> {
+    let first = campaign * how.seeds + 1;
+    first..first.saturating_add(count)
 }
 
-impl Hunter<'_> {
-    fn run(&mut self, seed: u64) -> Verdict {
-        self.run_plan(self.batch.plan(seed))
-    }
+fn run(runner: &mut dyn Runner, plan: Plan) -> Result<Verdict, Unsupported> {
+    runner.run(plan, &Settings { keep: Keep::Nothing, ..Settings::default() })
+}
 
-    /// Returns true if the run with this seed would be another one without the bug.
-    fn is_changed(&mut self, seed: u64, honesty: Honesty) -> bool {
-        let plan = self.batch.plan(seed);
-        let correct = honest(&plan, honesty, (0, None));
-        !self.abort.load(Ordering::Relaxed) && self.run_plan(plan).digest != self.run_plan(correct).digest
-    }
+/// Unwraps the result of a run that counts. A refused seed past the end of its campaign never gets here.
+fn accepted<T>(result: Result<T, Unsupported>) -> T {
+    result.unwrap_or_else(|refusal| panic!("the hunt cannot begin: {refusal}"))
+}
 
-    fn run_plan(&mut self, plan: Plan) -> Verdict {
-        let settings = Settings { keep: Keep::Nothing, ..Settings::default() };
-        let verdict = self.runner.run(plan, &settings);
-        verdict.unwrap_or_else(|refusal| panic!("the hunt cannot begin: {refusal}"))
-    }
+/// Returns true if each class of these properties, early and outcome, was violated.
+fn has_every_class(caught: &Caught, properties: &[Property]) -> bool {
+    properties.iter().all(|property| match property.class() {
+        Class::Outcome => caught.outcome.is_some(),
+        Class::Early => caught.early.is_some(),
+    })
+}
 
-    /// Runs seeds until each relevant class of property, early and outcome, was violated.
-    fn violation(&mut self, properties: &[Property], first: u64, seeds: u64) -> Caught {
-        let wants = |class| properties.iter().any(|property| property.class() == class);
-        let mut caught = Caught::default();
-        while caught.runs < seeds && !self.abort.load(Ordering::Relaxed) {
-            let verdict = self.run(first + caught.runs);
-            caught.runs += 1;
-            note(&mut caught, properties, &verdict);
-            let early = caught.early.is_some() || !wants(Class::Early);
-            if early && (caught.outcome.is_some() || !wants(Class::Outcome)) {
-                break;
-            }
-        }
-        caught
-    }
-
-    /// Runs seeds, and judges all runs together at each size.
-    fn delay(&mut self, first: u64, seeds: u64) -> Caught {
-        let mut caught = Caught::default();
-        let mut verdicts: Vec<Verdict> = Vec::new();
-        for size in SIZES.into_iter().filter(|size| *size <= seeds) {
-            while caught.runs < size {
-                if self.abort.load(Ordering::Relaxed) {
-                    return caught;
-                }
-                verdicts.push(self.run(first + caught.runs));
-                caught.runs += 1;
-            }
-            let range = SeedRange::new(first, first + size - 1).expect("a size is not zero");
-            let mut summary = Summary::of_plan(range, &self.batch.plan(first));
-            verdicts.iter().for_each(|verdict| summary.add(verdict.clone()));
-            if let Some(what) = delayed(&summary) {
-                caught.outcome = Some(Sighting { seeds: size, what });
-                break;
-            }
-        }
-        caught
-    }
+/// The summary of consecutive runs that end with the seed `last`.
+fn summary(batch: &Batch<'_>, last: u64, verdicts: &[Verdict]) -> Summary {
+    let first = last + 1 - verdicts.len() as u64;
+    let range = SeedRange::new(first, last).expect("a size is not zero");
+    let mut summary = Summary::of_plan(range, &batch.plan(first));
+    verdicts.iter().for_each(|verdict| summary.add(verdict.clone()));
+    summary
 }
 
 /// Records what a run violated, if it is the first violation of its class.
