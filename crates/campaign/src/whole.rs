@@ -6,7 +6,8 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, IntoInnerError, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use tempfile::{Builder, NamedTempFile};
 
 /// The ending of a temporary name.
 const PART: &str = ".part";
@@ -30,14 +31,11 @@ pub fn write_with(
     file: &Path,
     content: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> io::Result<()> {
-    let part = part(file)?;
-    let write = || {
-        let mut out = BufWriter::new(File::create(&part)?);
-        content(&mut out)?;
-        out.into_inner().map_err(IntoInnerError::into_error)?.sync_all()?;
-        fs::rename(&part, file)
-    };
-    write().inspect_err(|_| _ = fs::remove_file(&part))
+    let (out, part) = part(file)?.into_parts();
+    let mut out = BufWriter::new(out);
+    content(&mut out)?;
+    out.into_inner().map_err(IntoInnerError::into_error)?.sync_all()?;
+    Ok(part.persist(file)?)
 }
 
 /// Prepares a folder for output before the work starts: creates it, removes temporary files of earlier processes, and
@@ -58,9 +56,7 @@ pub fn ready(folder: &Path) -> io::Result<()> {
 ///
 /// Returns an error if it could not.
 pub fn probe(file: &Path) -> io::Result<()> {
-    let part = part(file)?;
-    File::create(&part)?;
-    fs::remove_file(part)
+    part(file)?.close()
 }
 
 /// Removes the temporary files of processes that have ended.
@@ -81,15 +77,40 @@ pub fn is_alive(process: u32) -> bool {
     process == std::process::id() || Path::new("/proc").join(process.to_string()).exists()
 }
 
-/// The hidden temporary name beside `file`, with the number of this process.
-fn part(file: &Path) -> io::Result<PathBuf> {
-    let name = file.file_name().ok_or_else(|| io::Error::other("it has no name"))?.to_string_lossy();
-    Ok(file.with_file_name(format!(".{name}.{}{PART}", std::process::id())))
+/// Creates a hidden temporary file beside `file`. Its name contains the process id, for [`sweep`].
+fn part(file: &Path) -> io::Result<NamedTempFile> {
+    let (folder, name) =
+        file.parent().zip(file.file_name()).ok_or_else(|| io::Error::other("it has no name"))?;
+    // `tempfile_in` would make the file readable by its owner only.
+    Builder::new()
+        .prefix(&format!(".{}.", name.to_string_lossy()))
+        .suffix(&format!(".{}{PART}", std::process::id()))
+        .make_in(folder, |path| File::create_new(path))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::path::PathBuf;
+
+    #[test]
+    fn a_written_file_has_normal_permissions() {
+        let folder = tempfile::tempdir().unwrap();
+        let [atomic, plain] = ["atomic", "plain"].map(|name| folder.path().join(name));
+        write(&atomic, "a").unwrap();
+        fs::write(&plain, "a").unwrap();
+        assert_eq!(atomic.metadata().unwrap().permissions(), plain.metadata().unwrap().permissions());
+    }
+
+    #[test]
+    fn overlapping_and_failed_writes_leave_one_complete_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("file");
+        write_with(&file, |out| write(&file, "the first").and_then(|()| out.write_all(b"last"))).unwrap();
+        write_with(&file, |_| Err(io::Error::other("disk full"))).unwrap_err();
+        assert_eq!(fs::read_to_string(&file).unwrap(), "last");
+        assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
+    }
 
     /// All Rust files below a folder.
     fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
@@ -109,7 +130,8 @@ mod tests {
         let mut found = Vec::new();
         let folders = fs::read_dir(crates).unwrap().map(|entry| entry.unwrap().path().join("src"));
         folders.filter(|folder| folder.is_dir()).for_each(|folder| sources(&folder, &mut found));
-        found.retain(|file| fs::read_to_string(file).unwrap().contains(concat!("fs::", "rename(")));
+        let calls = [concat!("fs::", "rename("), concat!(".per", "sist(")];
+        found.retain(|file| calls.iter().any(|call| fs::read_to_string(file).unwrap().contains(call)));
         found.sort();
         assert_eq!(found, ["campaign/src/whole.rs", "cli/src/folder.rs"].map(|file| crates.join(file)));
     }

@@ -86,26 +86,22 @@ impl Folder {
         let found = report.record.groups.iter().filter_map(|group| group.capsule.as_ref());
         // Reports of older versions have no copies of saved failures.
         let capsules = saved.map(Path::new).filter(|file| file.exists()).chain(found.map(Path::new));
-        let beside = |what: &str| self.root.join(format!(".{what}.{}", std::process::id()));
-        let (fresh, old, latest) = (beside("latest"), beside("old"), self.root.join("latest"));
-        let place = || {
-            fs::create_dir_all(fresh.join("failures"))?;
-            for (name, text) in sheets {
-                write(&fresh.join(name), text)?;
-            }
-            for capsule in capsules {
-                let name = capsule.file_name().unwrap_or_default();
-                write(&fresh.join("failures").join(name), fs::read(capsule)?)?;
-            }
-            if latest.exists() {
-                fs::rename(&latest, &old)?;
-            }
-            fs::rename(&fresh, &latest)
-        };
-        let placed = place();
-        _ = fs::remove_dir_all(&fresh);
-        _ = fs::remove_dir_all(&old);
-        placed
+        fs::create_dir_all(&self.root)?;
+        let staging = tempfile::TempDir::with_prefix_in(".latest.", &self.root)?;
+        let (fresh, old) = (staging.path().join("new"), staging.path().join("old"));
+        let latest = self.root.join("latest");
+        fs::create_dir_all(fresh.join("failures"))?;
+        for (name, text) in sheets {
+            write(&fresh.join(name), text)?;
+        }
+        for capsule in capsules {
+            let name = capsule.file_name().unwrap_or_default();
+            write(&fresh.join("failures").join(name), fs::read(capsule)?)?;
+        }
+        if latest.exists() {
+            fs::rename(&latest, &old)?;
+        }
+        fs::rename(&fresh, &latest)
     }
 }
 

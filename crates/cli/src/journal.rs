@@ -83,16 +83,10 @@ pub(crate) fn leftovers(folder: &Path) -> Vec<Leftover> {
 mod tests {
     use super::*;
 
-    /// A folder for one test only.
-    fn folder(name: &str) -> PathBuf {
-        let folder = std::env::temp_dir().join(format!("whitewater-journal-{}-{name}", std::process::id()));
-        _ = fs::remove_dir_all(&folder);
-        folder
-    }
-
     #[test]
     fn what_a_dead_process_was_on_is_told_once() {
-        let folder = folder("dead");
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path().join("journal");
         let journal = Journal::open(&folder, 2).unwrap();
         journal.begins(0, "scenarios/a b.json", 1_234);
         journal.begins(0, "a.json", 7);
@@ -106,17 +100,15 @@ mod tests {
         assert_eq!(leftovers(&folder), []);
         drop(journal);
         assert_eq!(fs::read_dir(&folder).unwrap().count(), 0, "who ends by himself leaves nothing");
-        fs::remove_dir_all(folder).unwrap();
     }
 
     #[test]
     fn a_name_that_is_too_long_is_cut() {
-        let folder = folder("long");
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path().join("journal");
         let journal = Journal::open(&folder, 1).unwrap();
         journal.begins(0, &"a".repeat(LINE), u64::MAX);
         let text = fs::read_to_string(folder.join(format!("{}-0", std::process::id()))).unwrap();
         assert_eq!((text.len(), text.starts_with("18446744073709551615 aaa")), (LINE, true));
-        drop(journal);
-        fs::remove_dir_all(folder).unwrap();
     }
 }
