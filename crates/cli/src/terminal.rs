@@ -3,6 +3,7 @@
 //! In pipes and files each item stays on one line, because programs read them.
 
 use console::Term;
+use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 use whitewater_report::page::{Flow, Page, Style};
 
 /// On a terminal with fewer columns than this, lines are not broken.
@@ -11,7 +12,7 @@ const NARROWEST: usize = 40;
 /// The rest of a line is indented to its column only if there are at least this many columns of room.
 const LEAST_ROOM: usize = 24;
 
-/// A shortened text keeps at least this many characters.
+/// A shortened text keeps at least this many columns.
 const SHORTEST: usize = 20;
 
 /// The width of standard output in columns, if it is a terminal.
@@ -64,10 +65,10 @@ impl Line {
         }
     }
 
-    /// Its length in characters, without spaces at the end.
+    /// Its width in columns, without spaces at the end.
     fn length(&self) -> usize {
         let all: String = self.pieces.iter().map(|(.., text)| text.as_str()).collect();
-        all.trim_end().chars().count()
+        all.trim_end().width()
     }
 
     /// Shortens or removes less important text, from the end, until the line fits.
@@ -80,10 +81,10 @@ impl Line {
                 return;
             }
             let text = &mut self.pieces[place].2;
-            let left = text.trim_end().chars().count().saturating_sub(over + 1);
+            let left = text.trim_end().width().saturating_sub(over + 1);
             *text = match left < SHORTEST {
                 true => String::new(),
-                false => text.chars().take(left).collect::<String>().trim_end().to_owned() + "…",
+                false => truncated(text, left).trim_end().to_owned() + "…",
             };
         }
     }
@@ -100,17 +101,29 @@ impl Line {
         let (mut at, mut filled) = (0, 0);
         while let Some(word) = (at..line.len()).find(|place| !is_space(place)) {
             let end = (word..line.len()).find(is_space).unwrap_or(line.len());
-            let fits_below = filled + end - at > width && indent + end - word <= width;
+            let fits_below =
+                filled + span(&line[at..end]) > width && indent + span(&line[word..end]) <= width;
             if filled > 0 && (fits_below || breaks_at == Some(word)) {
                 page.end_line().plain(" ".repeat(indent));
                 filled = indent;
                 at = word;
             }
             add(page, &line[at..end]);
-            filled += end - at;
+            filled += span(&line[at..end]);
             at = end;
         }
     }
+}
+
+/// The width of these characters in columns. [`FIRM_SPACE`] takes one.
+fn span(text: &[(Style, char)]) -> usize {
+    text.iter().map(|(_, c)| c.width().unwrap_or(1)).sum()
+}
+
+/// The longest prefix that fits into `width` columns.
+fn truncated(text: &str, width: usize) -> &str {
+    let beyond = text.char_indices().find(|(at, c)| text[..at + c.len_utf8()].width() > width);
+    beyond.map_or(text, |(at, _)| &text[..at])
 }
 
 /// The indentation for the rest of a line: the start of its longest column. If there is too little room, the column
@@ -127,14 +140,17 @@ fn column(line: &[(Style, char)], width: usize) -> (usize, Option<usize>) {
     };
     let mut columns: Vec<usize> = (margin..line.len()).filter(begins).collect();
     columns.push(line.len());
-    let longest =
-        columns.windows(2).map(|ends| (ends[1] - ends[0], ends[0])).max_by_key(|(length, _)| *length);
+    let longest = columns
+        .windows(2)
+        .map(|ends| (span(&line[ends[0]..ends[1]]), ends[0]))
+        .max_by_key(|(length, _)| *length);
     let (length, start) = longest.unwrap_or((0, margin));
-    let room = width.saturating_sub(start);
+    let indent = span(&line[..start]);
+    let room = width.saturating_sub(indent);
     if start == margin {
         (margin + 2, None)
     } else if room * 2 >= width || room >= LEAST_ROOM && length <= 3 * room {
-        (start, None)
+        (indent, None)
     } else {
         (margin + 4, Some(start))
     }
@@ -195,6 +211,15 @@ mod tests {
         let mut page = Page::new();
         page.plain("  ok   name").flowing(Style::Plain, Flow::Spare, format!("  {}", "about it ".repeat(9)));
         assert_eq!(fitted(&page, 40).to_string(), "  ok   name  about it about it about it…");
+    }
+
+    #[test]
+    fn wide_characters_take_two_columns() {
+        let word = "語".repeat(10);
+        assert_eq!(told(&format!("日本  {word} {word}"), 40), format!("日本  {word}\n      {word}"));
+        let mut page = Page::new();
+        page.flowing(Style::Plain, Flow::Spare, word.repeat(3));
+        assert_eq!(fitted(&page, 40).to_string(), "語".repeat(19) + "…");
     }
 
     #[test]

@@ -2,8 +2,9 @@
 
 use crate::page::{Flow, Page, Style};
 use crate::tagged::{Tagged, document as json, json_line};
-use crate::words::{counted, first_sentence};
+use crate::words::{counted, first_sentence, padded};
 use serde::Serialize;
+use unicode_width::UnicodeWidthStr;
 use whitewater_sim::scenario::{Scenario, Seeds};
 
 /// An error or a warning.
@@ -108,13 +109,12 @@ impl Counts {
 /// One line for each valid scenario: its name and description. Errors are printed elsewhere.
 #[must_use]
 pub fn lines(files: &[Checked]) -> Page {
-    let width = |text: &str| text.chars().count();
     let about: Vec<&About> = files.iter().filter_map(|file| file.scenario.as_ref()).collect();
-    let names = about.iter().map(|about| width(&about.shown)).max().unwrap_or(0);
-    let seeds = about.iter().map(|about| width(&about.seeds())).max().unwrap_or(0);
+    let names = about.iter().map(|about| about.shown.width()).max().unwrap_or(0);
+    let seeds = about.iter().map(|about| about.seeds().width()).max().unwrap_or(0);
     let mut page = Page::new();
     for about in about {
-        page.plain("  ").add(Style::Good, "ok  ").plain(format!(" {:<names$}  ", about.shown));
+        page.plain("  ").add(Style::Good, "ok  ").plain(format!(" {}  ", padded(&about.shown, names)));
         page.add(Style::Dim, format!("{:<seeds$}", about.seeds()));
         let what = format!("  {}", first_sentence(&about.about));
         page.flowing(Style::Plain, Flow::Spare, what).end_line();

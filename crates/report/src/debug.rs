@@ -5,6 +5,7 @@ use crate::trace::columns::Table;
 use crate::trace::{line_at, message_at};
 use crate::why;
 use crate::words::{counted, grouped, printable};
+use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::debug::causes::{Airborne, Link, Pending};
 use whitewater_campaign::debug::command::{VERBS, Verb};
 use whitewater_campaign::debug::still::{NodeStill, Still};
@@ -75,8 +76,8 @@ pub fn mistaken(line: &str, mistake: &Mistake) -> Page {
     let mut page = Page::new();
     page.plain("  ").add(Style::Bad, printable(&mistake.message)).end_line();
     if line.len() <= LONGEST && line.is_char_boundary(mistake.at.min(line.len())) {
-        let before = line[..mistake.at.min(line.len())].chars().count();
-        let width = line.get(mistake.at..mistake.at + mistake.width).map_or(1, |word| word.chars().count());
+        let before = line[..mistake.at.min(line.len())].width();
+        let width = line.get(mistake.at..mistake.at + mistake.width).map_or(1, |word| word.width());
         page.plain(format!("    {}", printable(line))).end_line();
         page.plain(format!("    {}{}", " ".repeat(before), "^".repeat(width))).end_line();
     }

@@ -7,7 +7,7 @@
 use crate::kinds::{Kind, kinds};
 use crate::result::{Conclusion, TestReport};
 use crate::subject::{Subject, Tested};
-use crate::words::{counted, grouped};
+use crate::words::{counted, escaped, grouped};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::summary::Summary;
 
@@ -166,23 +166,4 @@ fn happened(summary: &Summary) -> String {
         [counted(totals.steps, "step"), counted(totals.faults, "fault"), counted(totals.commits, "commit")];
     let of = counted(totals.runs, "run");
     format!("{} of {of} held; in all of them {}", grouped(summary.held), numbers.join(", "))
-}
-
-/// Escapes text for an attribute or an element. Characters that XML does not allow become U+FFFD.
-fn escaped(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => escaped += "&amp;",
-            '<' => escaped += "&lt;",
-            '>' => escaped += "&gt;",
-            '"' => escaped += "&quot;",
-            '\n' => escaped += "&#10;",
-            '\r' => escaped += "&#13;",
-            '\t' => escaped += "&#9;",
-            '\0'..'\u{20}' | '\u{fffe}' | '\u{ffff}' => escaped.push(char::REPLACEMENT_CHARACTER),
-            _ => escaped.push(c),
-        }
-    }
-    escaped
 }

@@ -24,7 +24,7 @@
 //! | All results as JSON | [`json`] |
 //! | Seeds, sums and digests in JSON | `exact` |
 //! | The kinds of failures of a scenario | `kinds` |
-//! | JUnit XML, GitHub annotations, a Markdown summary | [`junit`], [`github`], [`markdown`] |
+//! | JUnit XML, GitHub annotations, a Markdown summary | [`junit`], [`github`], [`markdown`], `markdown_table` |
 //! | A campaign as lines of JSON while it runs | [`campaign`] |
 //! | The results of a campaign as text | [`caught`] |
 //! | A shrunk run | [`shrunk`] |
@@ -72,6 +72,7 @@ mod kinds;
 pub mod line;
 pub mod list;
 pub mod markdown;
+mod markdown_table;
 mod measures;
 pub mod merged;
 pub mod page;

@@ -2,7 +2,8 @@
 
 use crate::page::{Flow, Page, Style};
 use crate::subject::Subject;
-use crate::words::{counted, grouped};
+use crate::words::{counted, grouped, padded};
+use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::summary::{Standing, Summary};
 use whitewater_check::markers::Marker;
 use whitewater_sim::plan::Expect;
@@ -18,10 +19,9 @@ impl Columns {
     /// Makes the columns wide enough for all of these scenarios.
     #[must_use]
     pub fn of<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> Self {
-        let width = |text: &str| text.chars().count();
         subjects.into_iter().fold(Self { name: 0, seeds: 0 }, |widest, subject| Self {
-            name: widest.name.max(width(&subject.name)),
-            seeds: widest.seeds.max(width(&subject.seeds())),
+            name: widest.name.max(subject.name.width()),
+            seeds: widest.seeds.max(subject.seeds().width()),
         })
     }
 
@@ -30,7 +30,7 @@ impl Columns {
     pub fn line(self, subject: &Subject, summary: &Summary) -> Page {
         let (style, sign) = sign(summary.standing());
         let mut page = Page::new();
-        page.plain("  ").add(style, sign).plain(" ").plain(format!("{:<1$}", subject.name, self.name));
+        page.plain("  ").add(style, sign).plain(" ").plain(padded(&subject.name, self.name));
         if let (Some(why), Standing::Refused) = (&summary.refused, summary.standing()) {
             page.plain("  ").add(Style::Notice, why).end_line();
             return page;

@@ -2,8 +2,9 @@
 
 use crate::page::{Page, Style};
 use crate::tagged::{Tagged, document as json, json_line};
-use crate::words::printable;
+use crate::words::{padded, printable};
 use serde::Serialize;
+use unicode_width::UnicodeWidthStr;
 
 /// An entry of a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -41,15 +42,14 @@ const VERSION: u32 = 1;
 /// The entries as text, one on each line. An example has a line of its own.
 #[must_use]
 pub fn table(items: &[Item]) -> Page {
-    let width =
-        |text: fn(&Item) -> &str| items.iter().map(|item| text(item).chars().count()).max().unwrap_or(0);
+    let width = |text: fn(&Item) -> &str| items.iter().map(|item| text(item).width()).max().unwrap_or(0);
     let (names, remarks) = (width(Item::shown), width(|item| &item.remark));
     let mut page = Page::new();
     for item in items {
         let Item { remark, about, example, .. } = item;
-        page.add(Style::Strong, format!("{:<names$}", item.shown()));
+        page.add(Style::Strong, padded(item.shown(), names));
         if remarks > 0 {
-            page.add(Style::Dim, format!("  {remark:<remarks$}"));
+            page.add(Style::Dim, format!("  {}", padded(remark, remarks)));
         }
         page.plain(format!("  {}", printable(about))).end_line();
         if !example.is_empty() {

@@ -5,6 +5,7 @@
 //! says how many items were left out.
 
 use crate::kinds::{Kind, kinds};
+use crate::markdown_table::{self, Align};
 use crate::result::{Conclusion, TestReport};
 use crate::subject::Subject;
 use crate::totals::Tally;
@@ -156,11 +157,9 @@ fn row(subject: &Subject, what: &str, values: &Histogram, shown: impl Fn(u64) ->
 
 /// A table with a header and the rows that fit into `room` bytes. Also returns how many rows do not fit.
 fn table(head: &[&str], rows: impl Iterator<Item = Vec<String>>, room: usize) -> (String, usize) {
-    let line = |cells: Vec<String>| {
-        format!("| {} |\n", cells.iter().map(|cell| escaped(cell)).collect::<Vec<_>>().join(" | "))
-    };
+    let line = |cells: Vec<String>| markdown_table::row(cells.iter().map(|cell| escaped(cell)));
     let (rows, left) = fitting(rows.map(line), room);
-    (format!("| {} |\n|{}\n{rows}", head.join(" | "), "---|".repeat(head.len())), left)
+    (markdown_table::header(head.iter().map(|title| (*title, Align::Left))) + &rows, left)
 }
 
 /// The lines that fit into `room` bytes, and how many do not.
@@ -183,11 +182,11 @@ fn more(count: usize, noun: &str) -> String {
     }
 }
 
-/// Escapes Markdown in the text of a cell.
+/// Escapes inline Markdown. The table writer escapes `|`.
 fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in printable(text).chars() {
-        if "\\`*_[]<>|&~#!$".contains(c) {
+        if "\\`*_[]<>&~#!$".contains(c) {
             escaped.push('\\');
         }
         escaped.push(c);

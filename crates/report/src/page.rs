@@ -2,6 +2,7 @@
 
 use crate::words::tame;
 use std::fmt;
+use unicode_width::UnicodeWidthStr;
 
 /// The largest width of a line in a list, in characters.
 const WIDTH: usize = 108;
@@ -108,19 +109,19 @@ pub(crate) fn listed(label: &str, items: impl IntoIterator<Item = String>) -> Pa
     for item in items {
         if first {
             page.add(Style::Dim, label);
-            room = WIDTH.saturating_sub(label.chars().count());
+            room = WIDTH.saturating_sub(label.width());
         } else {
             page.plain(",");
-            if item.chars().count() + 2 > room {
-                let indent = " ".repeat(label.chars().count());
+            if item.width() + 2 > room {
+                let indent = " ".repeat(label.width());
                 page.flowing(Style::Plain, Flow::Soft, format!("\n{indent}"));
-                room = WIDTH.saturating_sub(label.chars().count());
+                room = WIDTH.saturating_sub(label.width());
             } else {
                 page.plain(" ");
                 room -= 2;
             }
         }
-        room = room.saturating_sub(item.chars().count());
+        room = room.saturating_sub(item.width());
         // An item that is a list itself may be broken like any text.
         let flow = if item.contains(", ") { Flow::Words } else { Flow::Whole };
         page.flowing(Style::Plain, flow, item);

@@ -5,6 +5,7 @@
 //! light or dark scheme of the reader, and use only CSS that old programs know. Neighbouring curves also differ in
 //! their dashes.
 
+use crate::words::escaped;
 use std::fmt::Write;
 
 /// Nanoseconds in a millisecond.
@@ -245,11 +246,6 @@ fn legend(plot: &Plot<'_>, text: &mut String) {
         );
         y += 22.0;
     }
-}
-
-/// Escapes text for XML.
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 #[cfg(test)]

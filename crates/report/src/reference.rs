@@ -4,6 +4,7 @@
 //! are in the order in which a reader meets them. Everything comes from the schema, so the reference always agrees with
 //! what an editor checks. Only the forms of values that may be drawn at random are explained once for all.
 
+use crate::markdown_table::{self, Align};
 use serde_json::Value;
 
 /// The text before the chapters.
@@ -98,9 +99,8 @@ fn choices_of_fields(choices: &[Value]) -> String {
 }
 
 fn table(head: &str, rows: impl Iterator<Item = [String; 2]>) -> String {
-    let cell = |text: &String| text.replace('|', "\\|");
-    let rows = rows.map(|[what, about]| format!("| {} | {} |\n", cell(&what), cell(&about)));
-    format!("\n| {head} | |\n|---|---|\n{}", rows.collect::<String>())
+    let header = markdown_table::header([(head, Align::Left), ("", Align::Left)]);
+    format!("\n{header}{}", rows.map(markdown_table::row).collect::<String>())
 }
 
 /// Describes the values that a schema allows.

@@ -158,7 +158,7 @@ pub fn quoted(word: &str) -> String {
     match !word.is_empty() && word.chars().all(plain) {
         true => word.to_owned(),
         false if word.contains(steers) => format!("$'{}'", word.chars().map(spelt).collect::<String>()),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+        false => shlex::try_quote(word).expect("NUL is a control character").into_owned(),
     }
 }
 
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn odd_names_survive_a_shell() {
         assert_eq!(subject("my file.json").repeat(1, ""), "whitewater run 'my file.json' --seed 1");
-        assert_eq!(quoted("it's"), r"'it'\''s'");
+        assert_eq!(quoted("it's"), "\"it's\"");
         assert_eq!(quoted(""), "''");
         assert_eq!(quoted("$(rm)"), "'$(rm)'");
         assert_eq!(quoted("a\u{1b}[2J'b\\c\u{202e}.json"), r"$'a\u001b[2J\'b\\c\u202e.json'");

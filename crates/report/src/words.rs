@@ -1,5 +1,6 @@
 //! Numbers, lists and texts from files, prepared for people.
 
+use unicode_width::UnicodeWidthStr;
 use whitewater_sim::scenario::steers;
 
 /// A number with commas between thousands, such as `18,904`.
@@ -37,7 +38,12 @@ pub fn tame(text: impl Into<String>) -> String {
     if text.contains(wild) { text.replace(wild, "\u{fffd}") } else { text }
 }
 
-/// Escapes text for HTML.
+/// Appends spaces until the text fills `width` terminal columns. `format!` would count characters instead.
+pub(crate) fn padded(text: &str, width: usize) -> String {
+    text.to_owned() + &" ".repeat(width.saturating_sub(text.width()))
+}
+
+/// Escapes text for an attribute or element of XML or HTML. Characters that XML forbids become U+FFFD.
 pub(crate) fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for c in text.chars() {
@@ -47,6 +53,10 @@ pub(crate) fn escaped(text: &str) -> String {
             '>' => safe.push_str("&gt;"),
             '"' => safe.push_str("&quot;"),
             '\'' => safe.push_str("&#39;"),
+            '\n' => safe.push_str("&#10;"),
+            '\r' => safe.push_str("&#13;"),
+            '\t' => safe.push_str("&#9;"),
+            '\0'..'\u{20}' | '\u{fffe}' | '\u{ffff}' => safe.push(char::REPLACEMENT_CHARACTER),
             c => safe.push(c),
         }
     }
@@ -63,6 +73,21 @@ pub(crate) fn first_sentence(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn padding_counts_terminal_columns() {
+        assert_eq!(
+            ["日本", "e\u{301}", "longer"].map(|text| padded(text, 5)),
+            ["日本 ", "e\u{301}    ", "longer"]
+        );
+    }
+
+    #[test]
+    fn escaped_text_survives_an_xml_parser() {
+        let xml = format!("<a b='{}'/>", escaped("<&'\"\n\r\t\0\u{ffff}"));
+        let document = roxmltree::Document::parse(&xml).unwrap();
+        assert_eq!(document.root_element().attribute("b"), Some("<&'\"\n\r\t\u{fffd}\u{fffd}"));
+    }
 
     #[test]
     fn numbers_have_their_thousands_apart() {

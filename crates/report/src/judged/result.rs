@@ -4,9 +4,10 @@ use super::request::Request;
 use super::{Brought, Judged, Place};
 use crate::page::{Flow, Page, Style};
 use crate::tagged::{Tagged, document, json_line};
-use crate::words::{counted, grouped, printable};
+use crate::words::{counted, grouped, padded, printable};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use unicode_width::UnicodeWidthStr;
 use whitewater_check::property::Property;
 
 /// The value of `format` in this JSON.
@@ -161,9 +162,8 @@ impl Report<'_> {
                 format!("after lines {}", lines.join(", "))
             }
         };
-        let width = |text: &String| text.chars().count();
-        let places = operations.iter().map(|operation| width(&place(operation))).max().unwrap_or(0);
-        let texts = operations.iter().map(|operation| width(&operation.text)).max().unwrap_or(0);
+        let places = operations.iter().map(|operation| place(operation).width()).max().unwrap_or(0);
+        let texts = operations.iter().map(|operation| operation.text.width()).max().unwrap_or(0);
         let mut page = Page::new();
         let section = Property::Linearizability.section();
         page.plain("  ").add(Style::Bad, format!("x {}", Property::Linearizability.name()));
@@ -180,11 +180,8 @@ impl Report<'_> {
             let (place, after) = (place(operation), after(operation));
             page.plain("     ").add(Style::Bad, if operation.offending { ">" } else { " " });
             page.add(Style::Dim, format!(" {place:<places$}  "));
-            let text = if after.is_empty() {
-                operation.text.clone()
-            } else {
-                format!("{:<texts$}  ", operation.text)
-            };
+            let text =
+                if after.is_empty() { operation.text.clone() } else { padded(&operation.text, texts + 2) };
             page.plain(text).flowing(Style::Dim, Flow::Spare, after).end_line();
         }
         page

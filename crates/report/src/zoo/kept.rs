@@ -1,14 +1,28 @@
 //! The results for planted bugs as a Markdown file: the command, the meaning of the columns, and a row for each bug.
 
+use crate::markdown_table::{self, Align};
 use crate::words::grouped;
 use crate::zoo::{Hunted, Row, smaller, truth};
-use std::fmt::Write;
 use whitewater_campaign::zoo::Caught;
 
-/// The header of the table.
-const HEADS: &str = "| bug | what is wrong | rule | seen in | campaign | median | p90 | missed | early | outcome \
-                     | to outcome | named | false | steps | faults |\n\
-                     |---|---|---|---|---|--:|--:|--:|---|---|--:|--:|--:|--:|--:|\n";
+/// The columns of the table.
+const COLUMNS: [(&str, Align); 15] = [
+    ("bug", Align::Left),
+    ("what is wrong", Align::Left),
+    ("rule", Align::Left),
+    ("seen in", Align::Left),
+    ("campaign", Align::Left),
+    ("median", Align::Right),
+    ("p90", Align::Right),
+    ("missed", Align::Right),
+    ("early", Align::Left),
+    ("outcome", Align::Left),
+    ("to outcome", Align::Right),
+    ("named", Align::Right),
+    ("false", Align::Right),
+    ("steps", Align::Right),
+    ("faults", Align::Right),
+];
 
 /// The meaning of the columns.
 fn legend(campaigns: u64, seeds: u64) -> String {
@@ -46,7 +60,8 @@ fn seen_in(one: &Hunted) -> String {
 /// The results as a Markdown file.
 #[must_use]
 pub fn markdown(hunted: &[impl Row], command: &str, (campaigns, seeds): (u64, u64)) -> String {
-    let mut text = format!("# The bug zoo\n\nWritten by `{command}`.\n\n{}{HEADS}", legend(campaigns, seeds));
+    let mut text = format!("# The bug zoo\n\nWritten by `{command}`.\n\n{}", legend(campaigns, seeds));
+    text += &markdown_table::header(COLUMNS);
     for row in hunted {
         let (one, [named, false_accusations]) = (row.hunted(), truth(row));
         let [early, outcome] = one.mostly();
@@ -72,7 +87,7 @@ pub fn markdown(hunted: &[impl Row], command: &str, (campaigns, seeds): (u64, u6
             steps,
             faults,
         ];
-        writeln!(text, "| {} |", cells.join(" | ")).expect("a string takes all text");
+        text += &markdown_table::row(cells);
     }
     text
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::ops::Range;
+use unicode_width::UnicodeWidthStr;
 
 /// The longest piece of a line that is shown, in characters.
 const LONGEST_LINE: usize = 120;
@@ -110,7 +111,7 @@ pub fn steers(c: char) -> bool {
     c.is_control() || turns
 }
 
-/// The character to show. Nothing in a file may control a terminal, and every character takes one column.
+/// The character to show. Nothing in a file may control a terminal.
 fn printable(c: char) -> char {
     match c {
         '\t' => ' ',
@@ -123,13 +124,16 @@ impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number = self.line.to_string();
         let gutter = " ".repeat(number.len());
-        let carets = "^".repeat(self.width.min(LONGEST_LINE.saturating_sub(self.indent)).max(1));
+        let mut shown = self.source_line.chars().chain(std::iter::repeat(' '));
+        let mut columns = |characters| shown.by_ref().take(characters).collect::<String>().width();
+        let indent = " ".repeat(columns(self.indent));
+        let carets = "^".repeat(columns(self.width.min(LONGEST_LINE.saturating_sub(self.indent))).max(1));
         writeln!(f, "{}: {}", self.severity, self.message)?;
         let file: String = self.file.chars().map(printable).collect();
         writeln!(f, "{gutter}--> {file}:{}:{}", self.line, self.column)?;
         writeln!(f, "{gutter} |")?;
         writeln!(f, "{number} | {}", self.source_line)?;
-        write!(f, "{gutter} | {}{carets}", " ".repeat(self.indent))?;
+        write!(f, "{gutter} | {indent}{carets}")?;
         match &self.help {
             None => Ok(()),
             Some(help) => write!(f, "\n{gutter} = help: {help}"),
@@ -199,5 +203,12 @@ error: wrong
     fn nothing_steers_the_terminal() {
         let diagnostic = Source { file: "a", text: "\u{1b}[31m" }.diagnostic(0..1, "\u{1b}", None);
         assert!(!diagnostic.to_string().contains('\u{1b}'));
+    }
+
+    #[test]
+    fn carets_line_up_below_wide_characters() {
+        let diagnostic = Source { file: "a.json", text: "日本 語" }.diagnostic(7..10, "wrong", None);
+        assert!(diagnostic.to_string().ends_with("1 | 日本 語\n  |      ^^"), "{diagnostic}");
+        assert_eq!((diagnostic.column, diagnostic.width), (4, 1));
     }
 }
