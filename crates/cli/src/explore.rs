@@ -8,7 +8,6 @@ mod counterexample;
 
 use crate::args::{Common, Explore};
 use crate::choices::Format;
-use crate::display::{Display, Form};
 use crate::exit::Exit;
 use crate::explore::checkpoint::Checkpoint;
 use crate::explore::counterexample::{explained, keep};
@@ -16,6 +15,7 @@ use crate::folder::Folder;
 use crate::load::{Loaded, load_file, parse};
 use crate::one;
 use crate::output::{Output, verdict_on};
+use crate::progress::{Display, Form};
 use crate::say;
 use crate::systems::told;
 use crate::told::env;

@@ -9,7 +9,7 @@ use crate::folder::schema_from;
 use crate::hunt::{Meanwhile, hunt};
 use crate::load::Loaded;
 use crate::output::Output;
-use crate::pace::Pace;
+use crate::progress::Pace;
 use crate::replay::story_of;
 use crate::rows::{Row, prepare, rows, seeds_of};
 use crate::run::SEEDS;

@@ -1,7 +1,7 @@
 //! Watches a running campaign with a clock: ends it at its time limit, shows its progress, and finds threads that no
 //! longer make progress.
 
-use crate::pace::Pace;
+use crate::progress::Pace;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};

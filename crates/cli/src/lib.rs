@@ -20,7 +20,7 @@
 //! | `why`; `shrink` | `why`; `shrink` |
 //! | `report`, `export` | `report`, `export`, `filmed` |
 //! | Selecting one run of a file, for these five commands | `one` |
-//! | `fuzz` | `fuzz`, `hunt`, `pace`, `campaign_state`, `earlier`, `rerun`, `identity`, `resume` |
+//! | `fuzz` | `fuzz`, `hunt`, `campaign_state`, `earlier`, `rerun`, `identity`, `resume` |
 //! | `merge` | `merge` |
 //! | `explore` | `explore` |
 //! | Printing the results of a campaign | `told` |
@@ -30,7 +30,7 @@
 //! | `check`, `new`, `init`, `list` | `check`, `conform`, `new`, `init`, `list`, `faults` |
 //! | `schema`, `completions` | `write` |
 //! | Available systems, and `--program` | `systems`, `program` |
-//! | Output and progress | `output`, `terminal`, `place`, `display`, `progress`, `github` |
+//! | Output and progress | `output`, `terminal`, `place`, `progress`, `github` |
 //! | Exit codes, signals and panics | [`exit`], `interrupt`, `panics` |
 //!
 //! Only this crate prints to the terminal and reads the real time.
@@ -44,7 +44,6 @@ mod choices;
 mod complete;
 mod conform;
 mod debug;
-mod display;
 mod earlier;
 pub mod exit;
 mod explore;
@@ -70,7 +69,6 @@ mod merge;
 mod new;
 mod one;
 mod output;
-mod pace;
 mod panics;
 mod place;
 mod printer;

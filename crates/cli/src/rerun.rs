@@ -1,7 +1,7 @@
 //! Runs a few seeds beside a campaign, under the same watchdog, without writing any file.
 
 use crate::hunt::hunt;
-use crate::pace::Pace;
+use crate::progress::Pace;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use whitewater_campaign::fuzz::{Fuzz, How, Job, Records};
