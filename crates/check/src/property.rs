@@ -329,6 +329,7 @@ impl Property {
 
     /// The set that contains only this property.
     pub(crate) fn bit(self) -> u32 {
+        const { assert!(Self::ALL.len() <= u32::BITS as usize, "property sets need a wider integer") };
         1 << self as u32
     }
 }
