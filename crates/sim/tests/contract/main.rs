@@ -330,10 +330,19 @@ fn sends_three(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut E
     effects.set_interval_timer(50 * MS);
 }
 
+/// Runs [`sends_three`] with a slow client, because each request is a step and restarts the timer.
+fn run_sends_three(acts: &[(u64, Act)]) -> Verdict {
+    let acts: Vec<_> = acts.iter().map(|(time, act)| (*time, act.clone(), None)).collect();
+    let clients = vec![ClientPlan { reads: Chance::ALWAYS, ..ClientPlan::writers(1, 1_000 * MS) }];
+    let plan = Plan { clients, ..plan(sends_three, &acts) };
+    let settings = Settings { keep: Keep::All, max_events: 100_000, ..Settings::default() };
+    Simulation::<Probing>::new().run(plan, &settings).expect("a probe has what is asked for")
+}
+
 #[test]
 fn a_crash_in_the_middle_of_a_list_lets_the_first_effects_through() {
     let crash = Act::CrashAfterEffects(Target::node(NodeId(0)), 2);
-    let verdict = run(sends_three, &[(60, crash)]);
+    let verdict = run_sends_three(&[(60, crash)]);
     assert_eq!(times(&verdict, 0, SENT), [50, 50, 50, 100, 100]);
     assert_eq!(times(&verdict, 0, What::Crashed), [100]);
     assert_eq!(times(&verdict, 1, RECEIVED), [60, 60, 60, 110, 110]);
@@ -342,7 +351,7 @@ fn a_crash_in_the_middle_of_a_list_lets_the_first_effects_through() {
 #[test]
 fn a_crash_in_a_step_with_fewer_effects_comes_at_its_end() {
     let crash = Act::CrashAfterEffects(Target::node(NodeId(0)), 30);
-    let verdict = run(sends_three, &[(60, crash)]);
+    let verdict = run_sends_three(&[(60, crash)]);
     assert_eq!(times(&verdict, 0, SENT), [50, 50, 50, 100, 100, 100]);
     assert_eq!(times(&verdict, 0, What::Crashed), [100]);
 }
@@ -350,7 +359,7 @@ fn a_crash_in_a_step_with_fewer_effects_comes_at_its_end() {
 #[test]
 fn a_paused_process_finds_its_events_in_the_inbox() {
     let n2 = Target::node(NodeId(1));
-    let verdict = run(sends_three, &[(55, Act::Pause(n2)), (215, Act::Resume(n2))]);
+    let verdict = run_sends_three(&[(55, Act::Pause(n2)), (215, Act::Resume(n2))]);
     assert_eq!(
         times(&verdict, 1, RECEIVED)[..9],
         [215; 9],
@@ -361,7 +370,7 @@ fn a_paused_process_finds_its_events_in_the_inbox() {
 #[test]
 fn messages_to_a_process_that_is_down_are_gone() {
     let n2 = Target::node(NodeId(1));
-    let verdict = run(sends_three, &[(55, Act::Crash(n2)), (90, Act::Restart(n2))]);
+    let verdict = run_sends_three(&[(55, Act::Crash(n2)), (90, Act::Restart(n2))]);
     assert_eq!(times(&verdict, 1, RECEIVED)[..3], [110; 3]);
 }
 
