@@ -130,7 +130,7 @@ mod tests {
         let mut found = Vec::new();
         let folders = fs::read_dir(crates).unwrap().map(|entry| entry.unwrap().path().join("src"));
         folders.filter(|folder| folder.is_dir()).for_each(|folder| sources(&folder, &mut found));
-        let calls = [concat!("fs::", "rename("), concat!(".per", "sist(")];
+        let calls = [concat!("fs::", "rename("), concat!("Named", "TempFile")];
         found.retain(|file| calls.iter().any(|call| fs::read_to_string(file).unwrap().contains(call)));
         found.sort();
         assert_eq!(found, ["campaign/src/whole.rs", "cli/src/folder.rs"].map(|file| crates.join(file)));
