@@ -143,7 +143,7 @@ impl<'de> Visitor<'de> for SettingsVisitor {
                 settings.plant(&map.next_value::<String>()?);
             } else if looks_like_node(&key) {
                 if node_of_name(&key).is_none() {
-                    let what = format_args!("unknown node `{key}`, expected a name from n1 to n63");
+                    let what = format!("unknown node `{key}`, expected a name from n1 to n63");
                     return Err(de::Error::custom(what));
                 }
                 settings.add(&key, map.next_value()?);
