@@ -1,7 +1,7 @@
 //! One part of a campaign: a scenario, its seeds, the system that runs it, and the changes that the user asked for.
 
 use crate::seeds::SeedRange;
-use whitewater_sim::plan::{PROGRAM, Plan};
+use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::scenario::Scenario;
@@ -24,9 +24,8 @@ impl Overrides {
     /// Another system replaces the one in the scenario. The features and the planted bug stay, because the scenario is about
     /// them. A system that does not know them refuses the plan.
     pub fn apply(&self, plan: &mut Plan) {
-        // A scenario for a program sets options of that program.
-        let is_there = |name: &&String| *name == PROGRAM && plan.system.name == PROGRAM;
-        if let Some(name) = self.system.as_ref().filter(|name| !is_there(name)) {
+        // Naming the scenario's own system must not drop the options that the scenario sets for it.
+        if let Some(name) = self.system.as_ref().filter(|name| **name != plan.system.name) {
             plan.system = plan.system.moved_to(name);
             plan.drawn.retain(|(path, _)| !path.starts_with("system"));
         }
@@ -73,7 +72,7 @@ impl Batch<'_> {
         }
         let mut runner = (self.runner)();
         let mut choices = self.scenario.choices();
-        if self.overrides.system.is_some() {
+        if self.overrides.system.as_ref().is_some_and(|name| *name != own.system.name) {
             choices.truncate(1);
         }
         choices.into_iter().find_map(|system| {

@@ -80,6 +80,8 @@ fn a_leg_is_refused_for_what_only_some_seeds_draw() {
         runner: SYSTEMS[0].runner,
     };
     assert!(batch.refusal().is_some_and(|Unsupported(why)| why.contains("65537")));
+    let same = Overrides { system: Some("whitewater".to_owned()), bug: None };
+    assert_eq!(Batch { overrides: &same, ..batch }.plan(1), batch.plan(1));
     let elsewhere = Overrides { system: Some("noraft".to_owned()), bug: None };
     let batch = Batch { overrides: &elsewhere, runner: SYSTEMS[1].runner, ..batch };
     assert_eq!(batch.refusal(), None, "options do not come along to another system");
