@@ -23,7 +23,7 @@ test: ## format, all Rust tests, many seeds of every scenario, and every planted
 	@rm -rf $(TARGET)/ci
 	$(STEP) format cargo fmt --all --check
 	$(STEP) build cargo test $(WORKSPACE) --no-run
-	$(STEP) tests cargo test $(WORKSPACE)
+	$(STEP) tests cargo test $(WORKSPACE) --no-fail-fast
 	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --no-shrink --stories 3
@@ -32,7 +32,7 @@ test: ## format, all Rust tests, many seeds of every scenario, and every planted
 test-all: test lint api test-libraries test-browser test-languages test-machines bench-instructions packages ## everything that CI runs
 	@.ci/summary
 lint: ## clippy on all code, feature-gated adapters included, and shellcheck
-	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser $(LIBRARIES) \
+	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/step .ci/summary .ci/api/rustdoc-json
 api: ## documentation warnings, and the public API against the released one; API=--write records a release

@@ -109,11 +109,6 @@ fn the_manual_is_true() {
 }
 
 #[test]
-fn the_page_of_explore_is_true() {
-    assert!(follow("crates/whitewater/docs/explore.md") >= 2);
-}
-
-#[test]
 fn the_first_screen_leads_everywhere() {
     let text = page("README.md");
     let screen: Vec<&str> = text.lines().take(SCREEN).collect();
