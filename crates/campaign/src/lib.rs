@@ -29,36 +29,41 @@
 //! This crate has no clock and prints nothing. It works with any system: the caller passes a function that makes
 //! runners.
 
-pub mod assert;
-pub mod batch;
-pub mod capsule;
+pub mod atomic_file;
+mod causes;
 pub mod debug;
 pub mod explore;
-pub mod failure;
-pub mod film;
-pub mod fit;
-pub mod fuzz;
-pub mod group;
-pub mod replay;
-pub mod run;
-mod scan;
-pub mod seeds;
-pub mod shard;
+mod failures;
+mod jobs;
+mod planted_bugs;
+pub mod recording;
+mod runner;
 pub mod shrink;
-pub mod smallest;
-mod steps;
-pub mod summary;
-pub mod trail;
-pub mod truth;
-pub mod turns;
-pub mod twice;
-pub mod whole;
 pub mod why;
-mod worker;
-pub mod zoo;
+
+pub use crate::atomic_file as whole;
+pub use crate::causes::trail;
+pub use crate::failures::capsule;
+pub use crate::failures::finding as failure;
+pub use crate::failures::group;
+pub use crate::failures::replay;
+pub use crate::jobs::batch;
+pub use crate::jobs::schedule as turns;
+pub use crate::jobs::seeds;
+pub use crate::jobs::shard;
+pub use crate::jobs::support as fit;
+pub use crate::planted_bugs::blame_check as truth;
+pub use crate::planted_bugs::smallest;
+pub use crate::planted_bugs::zoo;
+pub use crate::recording as film;
+pub use crate::runner::determinism as twice;
+pub use crate::runner::fuzz;
+pub use crate::runner::run;
+pub use crate::runner::summary;
+pub use crate::runner::test_api as assert;
 
 /// The former name of [`batch`].
 #[deprecated(note = "use `batch`")]
 pub mod leg {
-    pub use crate::batch::*;
+    pub use crate::jobs::batch::*;
 }

@@ -2,10 +2,10 @@
 //!
 //! It judges nothing, and no checker reads it.
 
-use crate::commits::{Commit, News};
 use crate::markers::{Marker, Markers};
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
-use crate::seen::Seen;
+use crate::state::commits::{Commit, News};
+use crate::state::observations::Seen;
 use crate::types::{At, Index, NodeId, Term};
 
 /// The counts, and the data that is needed to recognise the next marker.

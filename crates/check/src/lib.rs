@@ -87,23 +87,19 @@
 pub mod checks;
 pub mod finding;
 pub mod history;
-pub mod judge;
+pub mod linearize;
 pub mod markers;
 pub mod membership;
 pub mod observe;
 pub mod operation;
 pub mod property;
+mod state;
 pub mod types;
+
+pub use crate::linearize as judge;
 
 pub use finding::statement;
 
-mod by_term;
 mod checkers;
-mod commits;
 mod coverage;
-mod ids;
-mod logs;
 mod message_name;
-mod model;
-mod quorums;
-mod seen;

@@ -36,63 +36,18 @@
 //! Only this crate prints to the terminal and reads the real time.
 
 mod args;
-mod campaign_files;
-mod campaign_state;
-mod capsule_store;
-mod check;
-mod choices;
-mod complete;
-mod conform;
-mod debug;
-mod earlier;
+mod commands;
 pub mod exit;
-mod explore;
-mod export;
-mod exports;
-mod faults;
 mod files;
-mod filmed;
-mod folder;
-mod fuzz;
-mod github;
-mod hunt;
-mod identity;
-mod init;
+mod input;
 mod interrupt;
-mod invalidate;
-mod journal;
-mod judge;
-mod kind;
-mod list;
-mod load;
-mod merge;
-mod new;
-mod one;
 mod output;
 mod panics;
-mod place;
-mod printer;
 mod program;
-mod progress;
-mod replay;
-mod report;
-mod rerun;
-mod resume;
-mod rows;
-mod run;
-mod shrink;
-mod systems;
-mod terminal;
-mod told;
-mod trouble;
-mod values;
-mod why;
-mod write;
-mod zoo;
 
 use crate::args::{Args, Command, Github};
 use crate::exit::Exit;
-use crate::invalidate::invalidate;
+use crate::output::invalidate::invalidate;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 use std::ffi::OsString;
@@ -100,7 +55,7 @@ use std::io::{Write, stderr, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
-use whitewater_campaign::whole;
+use whitewater_campaign::atomic_file;
 use whitewater_report::words::tame;
 use whitewater_systems::Listed;
 
@@ -164,23 +119,25 @@ fn prepare(mut asked: Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
 fn obey(asked: &Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
     let Asked { program, args: Args { common, command } } = asked;
     let done = catch_unwind(AssertUnwindSafe(|| match command {
-        Command::Run(run) => run::run(run, common, program, systems, stop),
-        Command::Replay(replay) => replay::replay(replay, common, program, systems),
-        Command::Shrink(one) => shrink::shrink(one, common, program, systems, stop),
-        Command::Why(why) => why::why(why, common, program, systems),
-        Command::Fuzz(fuzz) => fuzz::fuzz(fuzz, common, program, systems, stop),
-        Command::Explore(explore) => explore::explore(explore, common, program, systems, stop),
-        Command::Merge(merge) => merge::merge(merge, common, program),
-        Command::Report(report) => report::report(report, common, program, systems),
-        Command::Export(export) => export::export(export, common, program, systems),
-        Command::Zoo(zoo) => zoo::zoo(zoo, common, systems, stop),
-        Command::Check(check) => check::check(check, common, program, systems, stop),
-        Command::Judge(judge) => judge::judge(judge, common),
-        Command::New(new) => new::new(new, program, systems),
-        Command::Init(init) => init::init(init),
-        Command::List(list) => list::list(list, common, systems),
-        Command::Schema(schema) => write::schema(schema, common),
-        Command::Completions(completions) => write::completions(completions, common, program, systems),
+        Command::Run(run) => commands::run::run(run, common, program, systems, stop),
+        Command::Replay(replay) => commands::replay::replay(replay, common, program, systems),
+        Command::Shrink(one) => commands::shrink::shrink(one, common, program, systems, stop),
+        Command::Why(why) => commands::why::why(why, common, program, systems),
+        Command::Fuzz(fuzz) => commands::fuzz::fuzz(fuzz, common, program, systems, stop),
+        Command::Explore(explore) => commands::explore::explore(explore, common, program, systems, stop),
+        Command::Merge(merge) => commands::merge::merge(merge, common, program),
+        Command::Report(report) => commands::report::report(report, common, program, systems),
+        Command::Export(export) => commands::export::export(export, common, program, systems),
+        Command::Zoo(zoo) => commands::zoo::zoo(zoo, common, systems, stop),
+        Command::Check(check) => commands::check::check(check, common, program, systems, stop),
+        Command::Judge(judge) => commands::judge::judge(judge, common),
+        Command::New(new) => commands::new::new(new, program, systems),
+        Command::Init(init) => commands::init::init(init),
+        Command::List(list) => commands::list::list(list, common, systems),
+        Command::Schema(schema) => commands::schema::schema(schema, common),
+        Command::Completions(completions) => {
+            commands::schema::completions(completions, common, program, systems)
+        }
     }));
     done.unwrap_or_else(|panic| {
         panics::report(panic.as_ref());
@@ -197,7 +154,7 @@ fn first_steps(program: &str, systems: &[Listed]) -> String {
         ("--help", "see all commands"),
     ];
     // The planted bugs belong to the default system, which a user's own command may not have.
-    let has_bugs = values::own_system(systems).is_none();
+    let has_bugs = input::overrides::own_system(systems).is_none();
     let steps = steps.iter().filter(|(typed, _)| has_bugs || !typed.contains("--bug"));
     let steps = steps.map(|(typed, what)| format!("\n  {program} {typed}\n      {what}"));
     format!("To begin:{}", steps.collect::<String>())

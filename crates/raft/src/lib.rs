@@ -175,30 +175,29 @@
 
 extern crate alloc;
 
-mod behaviour;
-mod change;
-mod contact;
+mod check_quorum;
 mod disk;
 pub mod effects;
 mod election;
 pub mod features;
 mod follower;
+mod hash;
 mod leader;
 pub mod log;
 pub mod members;
 pub mod message;
 pub mod node;
-mod pieces;
 mod pre_vote;
 pub mod progress;
 pub mod quorum;
 mod reads;
+mod reconfigure;
 pub mod rules;
+mod snapshot_chunks;
 pub mod state;
 mod transfer;
 pub mod types;
 
-pub use crate::change::Unchanged;
 pub use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 pub use crate::features::{Features, Time};
 pub use crate::log::Log;
@@ -206,6 +205,7 @@ pub use crate::members::{Members, NodeSet, Placed};
 pub use crate::message::{Body, Extension, Message, Verdict};
 pub use crate::node::{Node, Refused};
 pub use crate::progress::{Mode, Partial, Progress};
+pub use crate::reconfigure::Unchanged;
 pub use crate::rules::{BackUp, Install, Rules, Splice, View};
 pub use crate::state::State;
 pub use crate::types::{Config, Entry, HardState, Index, NodeId, Role, Snapshot, Stored, Term};

@@ -1,6 +1,6 @@
 //! The scenario that a report is about, as the user asked for it, and the commands that repeat its runs.
 
-use crate::words::printable;
+use crate::text::format::printable;
 use std::fmt;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;

@@ -2,8 +2,8 @@
 //!
 //! Reading and writing are exact and use no floats.
 
-use crate::predicate::lexer::{Kind, Lexer, Mistake};
-use crate::predicate::near::nearest;
+use crate::syntax::lexer::{Kind, Lexer, Mistake};
+use crate::syntax::suggest::nearest;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::types::Nanos;

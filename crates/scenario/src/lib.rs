@@ -13,20 +13,25 @@
 //! | [`chance`] | random numbers, each with an address |
 //! | [`ladder`] | the digests after the steps of a run, as a capsule keeps them |
 
-mod act;
-pub mod chance;
-pub mod distribution;
 pub mod duration;
+mod file;
 pub mod ladder;
 pub mod measure;
-pub mod plan;
+mod model;
 pub mod predicate;
-mod quantiles;
+mod random;
 pub mod scenario;
-pub mod single;
+mod syntax;
 pub mod text;
+mod validate;
+mod write;
+
+pub use crate::model::per_node as single;
+pub use crate::model::plan;
+pub use crate::random::distribution;
+pub use crate::random::draws as chance;
 
 /// The kinds of faults.
 pub mod family {
-    pub use crate::act::Family;
+    pub use crate::model::action::Family;
 }

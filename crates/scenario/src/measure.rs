@@ -250,7 +250,7 @@ fn top_of(bucket: usize) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::{Key, Purpose};
+    use crate::random::draws::{Key, Purpose};
 
     fn of(values: impl IntoIterator<Item = u64>) -> Histogram {
         let mut histogram = Histogram::default();

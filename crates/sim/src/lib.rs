@@ -24,34 +24,30 @@
 //!
 //! The crate `whitewater` has the guide to testing your own Raft.
 
-pub mod administered;
 mod clients;
-mod clock;
-pub mod contents;
-pub mod decoded;
-mod digest;
-mod disk;
+pub mod contract_types;
 mod environment;
 pub mod explore;
-mod gauges;
-mod intercept;
-mod machine;
-mod network;
-mod payloads;
-mod process;
+mod net;
+mod node;
 mod queue;
 mod ratio;
+mod record;
 pub mod replica;
 pub mod run;
-mod states;
-pub mod story;
-pub mod trace;
 pub mod verdict;
-pub mod words;
 mod world;
+
+pub use crate::contract_types as words;
+pub use crate::record::actions as story;
+pub use crate::record::admin_requests as administered;
+pub use crate::record::contents;
+pub use crate::record::decoded;
+pub use crate::record::trace;
 
 pub use replica::effects;
 pub use whitewater_scenario::{
     chance, distribution, family, ladder, measure, plan, predicate, scenario, single, text,
 };
-pub use world::{culprit, expectations, scene};
+pub use world::panic as culprit;
+pub use world::{expectations, scene};

@@ -1,13 +1,13 @@
 //! One run: runs a plan on a system and returns the verdict.
 
-use crate::administered::Orders;
 use crate::environment::flight::MOST_IN_FLIGHT;
 use crate::environment::{Environment, MOST_ENTRIES};
 use crate::explore::{Bounds, Exploration, Explorer, Grain};
-use crate::payloads::Payloads;
+use crate::net::payloads::Payloads;
 use crate::plan::Plan;
+use crate::record::admin_requests::Orders;
+use crate::record::trace::Keep;
 use crate::replica::{Message, System, Unsupported};
-use crate::trace::Keep;
 use crate::verdict::Verdict;
 use crate::world::World;
 use crate::world::expectations::never_ended;

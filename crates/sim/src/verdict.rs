@@ -4,8 +4,8 @@ pub use whitewater_scenario::ladder::Rung;
 
 use crate::family::Family;
 use crate::measure::{Histogram, Measure};
-use crate::story::Story;
-use crate::trace::Record;
+use crate::record::actions::Story;
+use crate::record::trace::Record;
 use whitewater_check::finding::{Early, Finding};
 use whitewater_check::history::History;
 use whitewater_check::markers::Markers;

@@ -4,25 +4,27 @@
 //! [`whitewater_sim::replica`]. The world provides what a library leaves to its user: disk, timers and state machine.
 //! [`bugs`] lists the mistakes that can be planted in Whitewater's own node.
 
-pub mod noraft;
-#[cfg(feature = "omnipaxos")]
-pub mod omnipaxos;
-#[cfg(feature = "openraft")]
-pub mod openraft;
+mod adapters;
 pub mod program;
-#[cfg(feature = "raft-consensus")]
-pub mod raft_consensus;
-#[cfg(feature = "raft-io")]
-pub mod raft_io;
-#[cfg(feature = "raft-rs")]
-pub mod raft_rs;
-#[cfg(feature = "raftbare")]
-pub mod raftbare;
-#[cfg(feature = "raftlog")]
-pub mod raftlog;
-#[cfg(feature = "sailing")]
-pub mod sailing;
 pub mod whitewater;
+
+pub use crate::adapters::noraft;
+#[cfg(feature = "omnipaxos")]
+pub use crate::adapters::omnipaxos;
+#[cfg(feature = "openraft")]
+pub use crate::adapters::openraft;
+#[cfg(feature = "raft-consensus")]
+pub use crate::adapters::raft_consensus;
+#[cfg(feature = "raft-io")]
+pub use crate::adapters::raft_io;
+#[cfg(feature = "raft-rs")]
+pub use crate::adapters::raft_rs;
+#[cfg(feature = "raftbare")]
+pub use crate::adapters::raftbare;
+#[cfg(feature = "raftlog")]
+pub use crate::adapters::raftlog;
+#[cfg(feature = "sailing")]
+pub use crate::adapters::sailing;
 
 pub use whitewater::bugs;
 

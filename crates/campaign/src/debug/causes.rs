@@ -1,8 +1,8 @@
 //! Answers questions about a moment from the trace before it: which steps caused it, which requests are pending, and
 //! which messages are on their way.
 
-use crate::film::tape::is_sent;
-use crate::steps;
+use crate::causes::steps;
+use crate::recording::tape::is_sent;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::decoded::RequestId;

@@ -3,7 +3,7 @@
 //! One table lists every command with its names, its arguments and what it does. Parsing, help and completion all read
 //! this table.
 
-use crate::debug::traps::{Trap, Watched, node, shortened};
+use crate::debug::breakpoints::{Trap, Watched, node, shortened};
 use whitewater_check::types::{Index, Nanos, NodeId};
 use whitewater_sim::plan::{Act, Direction, Target};
 use whitewater_sim::predicate::{Mistake, nearest};

@@ -3,12 +3,12 @@
 //! The act is due one nanosecond after the moment at which the user asked for it. So the run up to that moment stays
 //! the same, and the act comes before the next event. Events at the same virtual time belong to the moment.
 
-use crate::capsule::found;
 use crate::debug::causes::Airborne;
 use crate::debug::command::Meddling;
 use crate::debug::recording::record;
 use crate::debug::{Answer, Debugger};
-use crate::film::tape::left;
+use crate::failures::capsule::found;
+use crate::recording::tape::left;
 use whitewater_check::types::Nanos;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::plan::{Act, Due, Interference, MessagePick, Plan, TimelineAct};

@@ -11,24 +11,26 @@
 //! |---|---|
 //! | the moments of a run, found in one pass | [`recording`] |
 //! | the cluster at one moment | [`still`] |
-//! | the conditions that stop a run | [`traps`] |
+//! | the conditions that stop a run | [`breakpoints`] |
 //! | the causes of a step, pending requests, messages on their way | [`causes`] |
 //! | commands and their parser | [`command`] |
 //! | changes to the run | `edits` |
 
+pub mod breakpoints;
 pub mod causes;
 pub mod command;
 mod edits;
 pub mod recording;
 pub mod still;
-pub mod traps;
 
+pub use crate::debug::breakpoints as traps;
+
+use crate::debug::breakpoints::{Hit, Trap};
 use crate::debug::causes::{Airborne, Link, Pending, airborne, causes, pending};
 use crate::debug::command::{Command, Goal, Verb};
 use crate::debug::edits::Edit;
 use crate::debug::recording::{Moment, Recording, record, settings, watch};
 use crate::debug::still::{NodeStill, Still};
-use crate::debug::traps::{Hit, Trap};
 use crate::why::{Story, told};
 use std::ops::ControlFlow;
 use whitewater_check::finding::Finding;

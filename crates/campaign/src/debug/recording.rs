@@ -3,7 +3,7 @@
 //! A moment is the end of a step, or an act on the cluster. One pass over the run finds all of them, so the debugger
 //! can then go to any moment with a look into a table.
 
-use crate::debug::traps::{Before, Hit, Trap};
+use crate::debug::breakpoints::{Before, Hit, Trap};
 use std::cell::RefCell;
 use std::ops::ControlFlow;
 use std::rc::Rc;

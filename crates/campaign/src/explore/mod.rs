@@ -5,15 +5,15 @@
 //! (`worker`), and the calling thread adds what they find to the tree of states (`tree`), always in the same order. So the
 //! number of threads changes nothing but the time.
 
+mod checkpoint;
 mod outlook;
-mod saved;
 mod spot_check;
 mod tree;
 mod visit;
 mod worker;
 
+pub use checkpoint::{Identity, Saved, Unverified};
 pub use outlook::left;
-pub use saved::{Identity, Saved, Unverified};
 pub use worker::Search;
 
 use whitewater_check::finding::Finding;

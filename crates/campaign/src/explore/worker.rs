@@ -1,8 +1,8 @@
 //! The threads of an exploration. Each has a cluster of its own and takes a few states at a time.
 
-use crate::batch::MakeRunner;
 use crate::explore::tree::{Branch, Tree};
 use crate::explore::{Pause, Violation};
+use crate::jobs::batch::MakeRunner;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

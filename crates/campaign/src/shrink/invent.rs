@@ -4,10 +4,10 @@
 //! comes first, before the recorded run is taken apart, and again whenever the best plan is still long.
 
 use crate::shrink::LONG;
-use crate::shrink::judge::{Sighting, luck};
-use crate::shrink::luckless::{calm, quiet, time_of};
+use crate::shrink::candidate::{Sighting, luck};
+use crate::shrink::scripted::{calm, quiet, time_of};
 use crate::shrink::search::{Dice, fresh, near, one_node};
-use crate::shrink::tidy::without_nodes;
+use crate::shrink::simplify::without_nodes;
 use crate::shrink::{Candidate, MS, Shrinker};
 use std::collections::BTreeSet;
 use std::mem::discriminant;

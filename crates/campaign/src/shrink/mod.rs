@@ -1,33 +1,33 @@
 //! Shrinking: turns a failing run into the smallest plan that fails in the same way, without random events.
 //!
 //! 1. Make up short plans, in the hope that one fails in the same way (`invent`).
-//! 2. If none does, write out every random event as an act (`luckless`), leave out acts in halves and smaller parts
-//!    (`ddmin`), and simplify the rest: fewer nodes and terms, shorter times, constant delays (`tidy`), less on disks
-//!    at the start (`history`).
+//! 2. If none does, write out every random event as an act (`scripted`), leave out acts in halves and smaller parts
+//!    (`ddmin`), and simplify the rest: fewer nodes and terms, shorter times, constant delays (`simplify`), less on disks
+//!    at the start (`initial_state`).
 //! 3. Try small random changes (`search`). While the plan stays long, repeat the steps above in another order.
-//! 4. Leave out each fault in turn, which proves that every remaining fault is needed (`needs`).
+//! 4. Leave out each fault in turn, which proves that every remaining fault is needed (`needed_faults`).
 //!
-//! A candidate counts only if it violates the same property with the same kind of causal trail (`judge`). All threads
+//! A candidate counts only if it violates the same property with the same kind of causal trail (`candidate`). All threads
 //! try candidates at the same time (`pool`); their number does not change the result.
 
+mod candidate;
 mod ddmin;
-mod history;
+mod initial_state;
 mod invent;
-mod judge;
-mod luckless;
-mod needs;
+mod needed_faults;
 mod pool;
+mod scripted;
 mod search;
+mod simplify;
 mod stages;
-mod tidy;
 
-use crate::batch::MakeRunner;
-pub use crate::shrink::judge::faults;
-use crate::shrink::judge::{Goal, Sighting, cost, is_fault, work};
-use crate::shrink::luckless::time_of;
-pub use crate::shrink::needs::needs;
+use crate::causes::trail::trail;
+use crate::jobs::batch::MakeRunner;
+pub use crate::shrink::candidate::faults;
+use crate::shrink::candidate::{Goal, Sighting, cost, is_fault, work};
+pub use crate::shrink::needed_faults::needs;
 use crate::shrink::pool::{Bounded, Pool, Terms};
-use crate::trail::trail;
+use crate::shrink::scripted::time_of;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
@@ -120,7 +120,7 @@ pub fn shrink(case: &Case, how: &How, abort: &AtomicBool, keep: &mut dyn FnMut(&
     let needs = shrinker.shrink(&first);
     let Shrinker { pool, best, .. } = shrinker;
     // While the plan still draws random faults, the faults in its timeline are not all faults.
-    let faults = if best.plan.chaos.is_empty() { judge::faults(&best.plan) } else { from.faults };
+    let faults = if best.plan.chaos.is_empty() { candidate::faults(&best.plan) } else { from.faults };
     let to = Size { steps: best.seen.step, faults, nodes: best.plan.nodes };
     Some(Shrunk { from, to, needs, spent: pool.spent, plan: best.plan })
 }

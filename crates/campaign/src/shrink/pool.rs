@@ -4,8 +4,8 @@
 //! threads: every candidate before the returned one has been tried and has failed the conditions, and only these runs
 //! count towards the budget.
 
-use crate::batch::MakeRunner;
-use crate::shrink::judge::{Goal, Observation, Sighting, cost};
+use crate::jobs::batch::MakeRunner;
+use crate::shrink::candidate::{Goal, Observation, Sighting, cost};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -5,8 +5,8 @@
 //! the search is the same every time.
 
 use crate::shrink::LONG;
-use crate::shrink::judge::luck;
-use crate::shrink::luckless::{calm, time_of};
+use crate::shrink::candidate::luck;
+use crate::shrink::scripted::{calm, time_of};
 use crate::shrink::{Candidate, MS, Shrinker};
 use whitewater_check::types::Nanos;
 use whitewater_sim::chance::{Key, Purpose, between};

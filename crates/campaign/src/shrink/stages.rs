@@ -1,9 +1,9 @@
 //! The stages of shrinking, in their order.
 
 use crate::shrink::Shrinker;
+use crate::shrink::candidate::luck;
 use crate::shrink::ddmin::ddmin;
-use crate::shrink::judge::luck;
-use crate::shrink::luckless::{asked, calm, left_alone, mailed, only_last, struck, told, told_nearby};
+use crate::shrink::scripted::{asked, calm, left_alone, mailed, only_last, struck, told, told_nearby};
 use crate::shrink::search::Dice;
 use crate::shrink::{Candidate, MS};
 use std::ops::Range;

@@ -1,10 +1,10 @@
 //! Explains why a node applied an entry (§5.3, figure 2). The entry must be committed, and in this life of the process
 //! every entry before it must be applied first.
 
-use crate::film::Moment;
+use crate::recording::Moment;
+use crate::why::format::{entry, list};
 use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::{entry, list};
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, What};

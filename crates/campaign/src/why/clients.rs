@@ -1,10 +1,10 @@
 //! Explains the answer that a client got (§8): which node sent it, from which state, and whether that node could know
 //! that the state was current.
 
-use crate::film::Moment;
-use crate::film::tape::arrived;
+use crate::recording::Moment;
+use crate::recording::tape::arrived;
+use crate::why::format::nodes;
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::nodes;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Index, NodeId, Term};

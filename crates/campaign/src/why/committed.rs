@@ -1,10 +1,10 @@
 //! Explains why a node considered an index committed (§5.3, §5.4.2). A leader counts copies; a follower learns it from
 //! a message of the leader. Each counted copy is checked: did the node hold the entry, and was it durable?
 
-use crate::film::Moment;
-use crate::film::reel::Frame;
+use crate::recording::Moment;
+use crate::recording::reel::Frame;
+use crate::why::format::{entry, nodes, place as in_place, share};
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::{entry, nodes, place as in_place, share};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;

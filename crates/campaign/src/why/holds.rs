@@ -1,10 +1,10 @@
 //! Explains how an entry came into a log (§5.3): from a message of the leader, from the node itself while it was
 //! leader, or from its disk when it started.
 
-use crate::film::Moment;
+use crate::recording::Moment;
+use crate::why::format::entry;
 use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::entry;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_sim::trace::What;

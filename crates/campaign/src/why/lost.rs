@@ -1,11 +1,11 @@
 //! Explains why a log no longer holds an entry (§5.3, figure 2). A message of the leader may remove an entry only if it
 //! conflicts with a new one. A crash may remove an entry only if the entry was not durable.
 
-use crate::film::Moment;
-use crate::film::tape::arrived;
+use crate::recording::Moment;
+use crate::recording::tape::arrived;
+use crate::why::format::{end, entry, occasion, place as in_place};
 use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::{end, entry, occasion, place as in_place};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_sim::administered::Administered;

@@ -9,7 +9,7 @@
 //!
 //! | claim | file |
 //! |---|---|
-//! | a node led a term, a node voted | `led` |
+//! | a node led a term, a node voted | `elections` |
 //! | a node considered an index committed | `committed` |
 //! | a log holds an entry, or no longer holds it | `holds`, `lost` |
 //! | a node handled an AppendEntries | `received` |
@@ -18,28 +18,28 @@
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress | `stalled`, `unelected`, `removed` |
 //!
-//! `begins` chooses the first claims, `slice` works through them, `chosen` selects the lines, and `words` turns values
+//! `roots` chooses the first claims, `slice` works through them, `selection` selects the lines, and `format` turns values
 //! into text.
 
 mod applied;
-mod begins;
-mod chosen;
 mod clients;
 mod committed;
+mod elections;
+mod format;
 mod holds;
-mod led;
 mod lost;
 mod received;
 mod removed;
+mod roots;
+mod selection;
 mod slice;
 mod snapshots;
 mod stalled;
 mod terms;
 mod unelected;
-mod words;
 
-use crate::batch::Batch;
-use crate::film::{Film, film};
+use crate::jobs::batch::Batch;
+use crate::recording::{Film, film};
 use crate::why::slice::Slice;
 use std::borrow::Cow;
 use whitewater_check::types::At;

@@ -4,9 +4,9 @@
 //! before and after the step. A rule counts as broken only if nothing else in the step can explain the difference. If
 //! the sender's log is not known, nothing is reported.
 
-use crate::film::Moment;
+use crate::recording::Moment;
+use crate::why::format::{entry, place as in_place};
 use crate::why::slice::Slice;
-use crate::why::words::{entry, place as in_place};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::decoded::Payload;

@@ -1,10 +1,10 @@
 //! Explains the deadlock in which a node stops starting elections before its removal is committed, while the
 //! others need its vote and cannot get it (thesis §4.2.2).
 
-use crate::film::Moment;
-use crate::film::tape::is_sent;
+use crate::recording::Moment;
+use crate::recording::tape::is_sent;
+use crate::why::format::{end, list, members, occasion};
 use crate::why::slice::Slice;
-use crate::why::words::{end, list, members, occasion};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId, Term};

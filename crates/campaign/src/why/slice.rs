@@ -1,8 +1,8 @@
 //! Works through the claims: keeps the open and the finished ones, and the lines so far.
 
-use crate::film::{Film, Moment};
+use crate::recording::{Film, Moment};
 use crate::why::Line;
-use crate::why::words::members;
+use crate::why::format::members;
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};

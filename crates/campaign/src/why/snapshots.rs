@@ -1,10 +1,10 @@
 //! Explains snapshots (§7). A snapshot covers only entries that its node has applied, and replaces exactly these
 //! entries in a log.
 
-use crate::film::Moment;
-use crate::film::tape::{arrived, is_sent, left};
+use crate::recording::Moment;
+use crate::recording::tape::{arrived, is_sent, left};
+use crate::why::format::{entry, place as in_place};
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::{entry, place as in_place};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;

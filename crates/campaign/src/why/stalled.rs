@@ -1,10 +1,10 @@
 //! Explains why a cluster makes no progress (§5.6): faults that last until the end, why no leader is elected, and why a
 //! leader cannot commit.
 
-use crate::film::Moment;
-use crate::film::tape::{arrived, is_sent, left};
+use crate::recording::Moment;
+use crate::recording::tape::{arrived, is_sent, left};
+use crate::why::format::{end, list, nodes, ordinal};
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::{end, list, nodes, ordinal};
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, Nanos, NodeId, Term};

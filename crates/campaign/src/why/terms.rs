@@ -1,8 +1,8 @@
 //! Explains why the term of a node fell (§5.1), or why its commit index fell or went beyond its log (figure 2).
 
-use crate::film::Moment;
+use crate::recording::Moment;
+use crate::why::format::occasion;
 use crate::why::slice::{Claim, Slice};
-use crate::why::words::occasion;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::administered::Administered;
 use whitewater_sim::trace::{Record, What};

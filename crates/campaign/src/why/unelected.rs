@@ -1,11 +1,11 @@
 //! Explains why no leader is elected (§5.2, §5.4.1): which nodes are candidates, which are not, and which votes are
 //! refused.
 
-use crate::film::Moment;
-use crate::film::tape::{arrived, left};
-use crate::why::led::Votes;
+use crate::recording::Moment;
+use crate::recording::tape::{arrived, left};
+use crate::why::elections::Votes;
+use crate::why::format::{end, ordinal};
 use crate::why::slice::Slice;
-use crate::why::words::{end, ordinal};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, NodeId, Term};

@@ -6,12 +6,12 @@
 //! in the audit.
 
 use crate::checkers::commit_durability::holders;
-use crate::commits::Commits;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::logs::Log;
 use crate::property::Property;
-use crate::quorums::Quorums;
+use crate::state::commits::Commits;
+use crate::state::logs::Log;
+use crate::state::quorums::Quorums;
 use crate::types::{At, Command, Index};
 
 /// The highest index that was acknowledged to a client.

@@ -4,14 +4,14 @@
 //! the newly committed entries covers all of them, and each index is counted once. The count is repeated only if a disk
 //! replaces entries that were counted.
 
-use crate::commits::{Commits, News};
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::ids::Id;
-use crate::logs::Log;
 use crate::property::Property;
-use crate::quorums::Quorums;
-use crate::seen::Seen;
+use crate::state::commits::{Commits, News};
+use crate::state::logs::Log;
+use crate::state::observations::Seen;
+use crate::state::prefix_ids::Id;
+use crate::state::quorums::Quorums;
 use crate::types::{At, Index};
 
 /// The highest index up to which the committed log was found on a quorum of disks.

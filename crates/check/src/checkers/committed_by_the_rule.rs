@@ -8,7 +8,7 @@ use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::Observe;
 use crate::property::Property;
-use crate::seen::Seen;
+use crate::state::observations::Seen;
 
 /// Judges a step in which a leader's commit index moved.
 #[inline]

@@ -4,13 +4,13 @@
 //! The checker remembers the votes in the messages. A leader's vote for itself needs no message. If a system does not
 //! show which messages grant votes, this property is not judged.
 
-use crate::by_term::ByTerm;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo};
 use crate::property::Property;
-use crate::quorums::Quorums;
-use crate::seen::Seen;
+use crate::state::by_term::ByTerm;
+use crate::state::observations::Seen;
+use crate::state::quorums::Quorums;
 use crate::types::{At, NodeId, majority};
 
 /// The votes that were sent.

@@ -2,11 +2,11 @@
 //!
 //! The checker remembers the first leader that was observed in each term.
 
-use crate::by_term::ByTerm;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::seen::Seen;
+use crate::state::by_term::ByTerm;
+use crate::state::observations::Seen;
 use crate::types::{At, NodeId, Term};
 
 /// The leader of each term.

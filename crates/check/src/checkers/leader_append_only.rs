@@ -6,7 +6,7 @@
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::seen::Seen;
+use crate::state::observations::Seen;
 
 /// Judges a step of a node that led the same term before it.
 #[inline]

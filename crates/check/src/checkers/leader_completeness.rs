@@ -9,14 +9,14 @@
 //!
 //! An id stands for a whole prefix, so the highest commit of the lower terms covers all of them.
 
-use crate::by_term::ByTerm;
-use crate::commits::{Commit, News};
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::ids::Id;
-use crate::logs::Log;
 use crate::property::Property;
-use crate::seen::{Nodes, Seen};
+use crate::state::by_term::ByTerm;
+use crate::state::commits::{Commit, News};
+use crate::state::logs::Log;
+use crate::state::observations::{Nodes, Seen};
+use crate::state::prefix_ids::Id;
 use crate::types::{At, Index, Term};
 
 /// The largest number of contradicting commits that are stored. A single one already means that the cluster is broken.

@@ -17,10 +17,10 @@
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::history::{Answer, Effect, History, Recorded};
-use crate::judge::{Call, Judgement, judge};
-use crate::model::Model;
+use crate::linearize::{Call, Judgement, judge};
 use crate::operation::{Operation, Value};
 use crate::property::Property;
+use crate::state::model::Model;
 use crate::types::{At, Command, Index};
 
 /// How many steps the judge's first search may take. Each search that gives up halves the limit of the next: the

@@ -6,8 +6,8 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::ids::Id;
 use crate::property::Property;
+use crate::state::prefix_ids::Id;
 use crate::types::{At, Command, Entry, Index, Term};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

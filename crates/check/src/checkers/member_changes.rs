@@ -19,8 +19,8 @@ use crate::finding::statement::{Evidence, Statement};
 use crate::membership::Membership;
 use crate::observe::{Observe, Role};
 use crate::property::Property;
-use crate::quorums::Quorums;
-use crate::seen::Seen;
+use crate::state::observations::Seen;
+use crate::state::quorums::Quorums;
 use crate::types::{At, Index, Nanos, Term};
 
 /// A configuration in a log.

@@ -9,7 +9,7 @@ use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Observation, Observe, Role};
 use crate::property::Property;
-use crate::seen::Seen;
+use crate::state::observations::Seen;
 use crate::types::{At, Index, NodeId, Term};
 
 /// The matchIndex of each leader and peer, and which of them to check.

@@ -4,11 +4,11 @@
 //! count, because some libraries store the leader there. Such a library may also grant a late request of the leader. So
 //! a vote for the node that already leads the term is not a violation: it elects no second leader.
 
-use crate::by_term::ByTerm;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo};
 use crate::property::Property;
+use crate::state::by_term::ByTerm;
 use crate::types::{At, NodeId, Term};
 
 /// The votes of all nodes.

@@ -8,10 +8,10 @@
 use crate::checkers::one_vote_a_term;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::ids::Id;
-use crate::logs::Log;
 use crate::observe::MessageInfo;
 use crate::property::Property;
+use crate::state::logs::Log;
+use crate::state::prefix_ids::Id;
 use crate::types::{At, Index, NodeId, Term};
 
 /// The term and vote on each disk, and the acknowledgements to judge.

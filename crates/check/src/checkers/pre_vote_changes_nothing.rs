@@ -11,10 +11,10 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Changed, Evidence, Statement};
-use crate::ids::Id;
-use crate::logs::Log;
 use crate::observe::{Kind, Observation};
 use crate::property::Property;
+use crate::state::logs::Log;
+use crate::state::prefix_ids::Id;
 use crate::types::{At, Index, NodeId};
 
 /// The name of the message that asks for a pre-vote.

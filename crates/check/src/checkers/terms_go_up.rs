@@ -6,7 +6,7 @@
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::seen::Seen;
+use crate::state::observations::Seen;
 use crate::types::{At, NodeId, Term};
 
 /// For each node, the lowest term with which it may restart.

@@ -5,13 +5,13 @@
 //! is in the middle of a step, only the part that has not changed is compared.
 
 use crate::checkers::commit_durability::holders;
-use crate::commits::Commits;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::logs::Log;
 use crate::observe::Observe;
 use crate::property::Property;
-use crate::quorums::Quorums;
+use crate::state::commits::Commits;
+use crate::state::logs::Log;
+use crate::state::quorums::Quorums;
 use crate::types::{At, Index, NodeId};
 
 /// Compares a replica's log with the changes that it reported.

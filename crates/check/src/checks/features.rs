@@ -6,8 +6,8 @@ use crate::checkers::pre_vote_changes_nothing::PreVoteChangesNothing;
 use crate::checkers::stays_with_leader::StaysWithLeader;
 use crate::checkers::transfer_by_the_rule::TransferByTheRule;
 use crate::finding::Findings;
-use crate::logs::Log;
 use crate::observe::{MessageInfo, Observation, Observe};
+use crate::state::logs::Log;
 use crate::types::{At, NodeId};
 
 /// The checkers, and the steps that concern them.

@@ -7,10 +7,10 @@
 
 use crate::checks::Checks;
 use crate::finding::statement::{Evidence, Statement};
-use crate::ids::Prefixes;
-use crate::logs::Change;
 use crate::observe::Observe;
 use crate::property::Property;
+use crate::state::logs::Change;
+use crate::state::prefix_ids::Prefixes;
 use crate::types::State;
 use crate::types::{At, Entry, Index, NodeId, Term};
 

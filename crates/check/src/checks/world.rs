@@ -2,13 +2,13 @@
 //! timers.
 
 use crate::checks::Checks;
-use crate::commits::{Commit, News};
 use crate::finding::Finding;
 use crate::finding::statement::{Changed, Evidence};
 use crate::membership::Membership;
 use crate::observe::{Observation, Observe};
 use crate::property::Property;
-use crate::seen::Seen;
+use crate::state::commits::{Commit, News};
+use crate::state::observations::Seen;
 use crate::types::{At, Nanos, NodeId};
 
 impl Checks {

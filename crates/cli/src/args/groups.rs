@@ -1,7 +1,7 @@
 //! Options that several commands share.
 
+use crate::args::choices::{Format, RunFormat, Stop};
 use crate::args::values::threads;
-use crate::choices::{Format, RunFormat, Stop};
 use clap::{Args as ClapArgs, ValueHint};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;

@@ -1,11 +1,12 @@
 //! The command line: one type for each command, with its help texts. The work of each command is in its own module.
 
+pub(crate) mod choices;
 mod explore;
 mod github;
 mod groups;
 mod init;
 mod runs;
-mod share;
+mod shard;
 mod tools;
 mod values;
 
@@ -18,7 +19,7 @@ pub(crate) use tools::{CAMPAIGNS, Check, Completions, Judge, List, New, STORIES,
 
 pub(crate) use values::Seeds;
 
-use crate::choices::{Color, ProgressForm};
+use crate::args::choices::{Color, ProgressForm};
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueHint};
 use std::ffi::OsString;
 use std::path::Path;

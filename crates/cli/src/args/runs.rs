@@ -1,9 +1,9 @@
 //! The arguments of the commands that run something, or show a run.
 
+use crate::args::choices::{Journal, ShrinkFormat, Trace};
 use crate::args::groups::{OneRun, Results, RunResults, Runs, Threads, Which};
-use crate::args::share::shard;
+use crate::args::shard::shard;
 use crate::args::values::{Seeds, seeds, wall_time};
-use crate::choices::{Journal, ShrinkFormat, Trace};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! The arguments of all other commands: scenarios, lists, the schema and planted bugs.
 
+use crate::args::choices::{Language, SchemaFormat, SchemaOf, Topic};
 use crate::args::groups::{Results, Threads};
 use crate::args::values::scenario_name;
-use crate::choices::{Language, SchemaFormat, SchemaOf, Topic};
 use clap::{Args as ClapArgs, ValueHint};
 use clap_complete::Shell;
 use std::path::PathBuf;

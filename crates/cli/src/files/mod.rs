@@ -3,11 +3,13 @@
 //! In a folder, build folders, reports and hidden files are skipped. A path that does not exist may be the name of a
 //! scenario (`names`).
 
+pub(crate) mod error;
+pub(crate) mod file_kind;
 pub(crate) mod names;
 
+use crate::files::error::Trouble;
+use crate::files::file_kind::is_scenario;
 use crate::files::names::{ENDINGS, built_in_below, named};
-use crate::kind::is_scenario;
-use crate::trouble::Trouble;
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File};

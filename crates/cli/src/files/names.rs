@@ -1,7 +1,7 @@
 //! Finds scenarios by name, such as `small` or `campaign/small`, instead of by path.
 
+use crate::files::error::Trouble;
 use crate::files::{Found, find};
-use crate::trouble::Trouble;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use whitewater_built_in::ALL;

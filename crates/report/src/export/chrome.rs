@@ -17,10 +17,10 @@
 //! the same order everywhere, each process and thread has a sort index, and no thread shares its number with a process
 //! or another thread.
 
-use crate::describe::words;
-use crate::flights::{Fate, flights};
 use crate::html::Shown;
-use crate::trace::text_at;
+use crate::timeline::describe::words;
+use crate::timeline::messages::{Fate, flights};
+use crate::timeline::text::text_at;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use whitewater_campaign::film::Film;

@@ -1,10 +1,10 @@
 //! Draws the steps that led to a violation as a Mermaid sequence diagram. GitHub and other Markdown viewers show such a
 //! diagram in a fenced block marked `mermaid`.
 
-use crate::flights::{Fate, Flight};
 use crate::html::Shown;
-use crate::slice::{messages, overwritten, steps};
-use crate::trace::message_at;
+use crate::timeline::messages::{Fate, Flight};
+use crate::timeline::slice::{messages, overwritten, steps};
+use crate::timeline::text::message_at;
 use whitewater_campaign::film::tape::left;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;

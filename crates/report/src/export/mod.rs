@@ -3,7 +3,7 @@
 //! | format | module |
 //! |---|---|
 //! | Chrome trace format, for Perfetto | [`chrome`] |
-//! | lines of JSON | [`events`](crate::events) |
+//! | lines of JSON | [`events`](crate::timeline::events) |
 //! | SVG picture of the steps that led to a violation | [`svg`] |
 //! | the same as a Mermaid sequence diagram for Markdown | [`mermaid`] |
 

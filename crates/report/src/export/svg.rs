@@ -1,10 +1,10 @@
 //! Draws the steps that led to a violation as an SVG picture, for a paper or an issue. Each node is a row, each step is
 //! a column, and numbers show where the lines of the explanation belong. The lines stand below.
 
-use crate::flights::{Fate, Flight};
 use crate::html::Shown;
-use crate::slice::{messages, overwritten, steps};
-use crate::words::escaped;
+use crate::text::format::escaped;
+use crate::timeline::messages::{Fate, Flight};
+use crate::timeline::slice::{messages, overwritten, steps};
 use whitewater_campaign::film::tape::left;
 use whitewater_campaign::film::{Film, Moment};
 use whitewater_check::observe::{Kind, Role};

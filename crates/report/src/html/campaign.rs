@@ -3,7 +3,7 @@
 //! The page is made from the files that a campaign leaves: `summary.json`, its capsules and `zoo.json`.
 
 use crate::html::fill::{fill, packed};
-use crate::words::{counted, escaped};
+use crate::text::format::{counted, escaped};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::markers::Marker;

@@ -1,7 +1,7 @@
 //! The events that the page of a run lists if there is no violation to explain: faults, elections, and how transfers of
 //! leadership ended, in order.
 
-use crate::trace::{is_everywhere, text_at};
+use crate::timeline::text::{is_everywhere, text_at};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Line, Story};
 use whitewater_check::observe::Role;

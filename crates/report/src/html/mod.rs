@@ -19,10 +19,10 @@ mod records;
 mod run;
 
 use crate::html::fill::{fill, packed};
-use crate::shrunk::{needed, needs};
+use crate::sections::shrunk::{needed, needs};
 use crate::subject::Subject;
-use crate::trace::{line_at, shown};
-use crate::words::{escaped, grouped};
+use crate::text::format::{escaped, grouped};
+use crate::timeline::text::{line_at, shown};
 use whitewater_campaign::film::Film;
 use whitewater_campaign::why::Story;
 use whitewater_sim::verdict::Verdict;

@@ -3,9 +3,9 @@
 //! A text for each record would make the page too large. Records that differ only in their numbers share a
 //! template, and the numbers go into columns. `page/run/model.js` puts them together again.
 
-use crate::details;
 use crate::html::columns::Columns;
-use crate::trace::texts;
+use crate::timeline::event_fields;
+use crate::timeline::text::texts;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use whitewater_campaign::film::tape::is_sent;
@@ -58,7 +58,7 @@ pub(super) fn write_records(columns: &mut Columns, records: &[Record], timeline:
     let (mut whats, mut templates, mut rows) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for ((record, text), folded) in records.iter().zip(texts(records, timeline)).zip(folded(records)) {
         // Only the numbers are used, and they do not depend on the link state.
-        let (name, details) = details::of(record, &LinkState::default());
+        let (name, details) = event_fields::of(record, &LinkState::default());
         let (fields, values): (Vec<_>, Vec<_>) = details.numbers().take(VALUES.len()).unzip();
         let event = record.event();
         let peer = event.message().map_or(0, |message| message.peer.0);
@@ -151,14 +151,14 @@ fn kind(event: TraceEvent) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sample_records::every_kind;
+    use crate::timeline::sample_records::every_kind;
     use whitewater_sim::trace::Shape;
 
     #[test]
     fn templates_reproduce_the_text_of_every_kind_of_record() {
         let records = every_kind();
         for (record, text) in records.iter().zip(texts(&records, &[])) {
-            let (_, details) = details::of(record, &LinkState::default());
+            let (_, details) = event_fields::of(record, &LinkState::default());
             let values: Vec<u64> = details.numbers().map(|(_, value)| value).collect();
             assert!(values.len() <= VALUES.len(), "{record:?}");
             let filled = parts(&text, &values).into_iter().map(|part| match part {

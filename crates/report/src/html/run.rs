@@ -3,15 +3,15 @@
 //!
 //! `page/run/model.js` reads this data and uses the same names.
 
-use crate::exact::Exact;
-use crate::flights::{Fate, flights};
-use crate::headline::title;
+use crate::encoding::big_numbers::Exact;
 use crate::html::Shown;
 use crate::html::columns::{Column, Columns};
 use crate::html::events::{Event, elections, events};
 use crate::html::records::{Tables, write_records};
-use crate::shrunk::{needs, spared};
-use crate::slice::steps;
+use crate::sections::headline::title;
+use crate::sections::shrunk::{needs, spared};
+use crate::timeline::messages::{Fate, flights};
+use crate::timeline::slice::steps;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use whitewater_campaign::film::Film;

@@ -21,14 +21,12 @@
 //! every step, so [`Predicate::holds`] allocates nothing. Predicates see a cluster only as a [`ClusterView`].
 
 mod aspects;
-pub(crate) mod lexer;
-pub(crate) mod near;
 mod parse;
 mod show;
 
+pub use crate::syntax::lexer::Mistake;
+pub use crate::syntax::suggest::nearest;
 pub use aspects::Aspects;
-pub use lexer::Mistake;
-pub use near::nearest;
 
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId, Term};

@@ -3,10 +3,10 @@
 //! A mistake has its place and says what was expected there. Length and depth are limited, so that a hostile text can
 //! exhaust neither the stack nor the time.
 
-use crate::predicate::lexer::{Kind, Lexer, Mistake, Token, looks_like_node, node_of_name};
-use crate::predicate::near::nearest;
 use crate::predicate::show::{COMPARES, FIELDS, GROUPS, ROLES};
 use crate::predicate::{Compare, Predicate};
+use crate::syntax::lexer::{Kind, Lexer, Mistake, Token, looks_like_node, node_of_name};
+use crate::syntax::suggest::nearest;
 use whitewater_check::types::NodeId;
 
 /// The longest text, in bytes.

@@ -1,15 +1,15 @@
 //! The parts of what a scenario asks of its system. Code that knows the system and refuses a part can report that at
 //! the right place in the file.
 
-use crate::plan::SystemConfig;
+use crate::file::File;
+use crate::file::draw::Draw;
+use crate::file::system::at_option;
+use crate::model::per_node::{of_one_node, together};
+use crate::model::plan::SystemConfig;
 use crate::scenario::Scenario;
-use crate::scenario::diagnostic::Diagnostic;
-use crate::scenario::draw::Draw;
-use crate::scenario::file::File;
-use crate::scenario::path::{Path, Step};
-use crate::scenario::system::at_option;
-use crate::scenario::tree::Node;
-use crate::single::{of_one_node, together};
+use crate::syntax::diagnostic::Diagnostic;
+use crate::syntax::path::{Path, Step};
+use crate::syntax::spans::Node;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

@@ -13,7 +13,7 @@
 //! | [`asked`] | what a scenario asks of its system, in parts |
 //! | [`encoding`], `json5` | from bytes to text, and from JSON5 to JSON |
 //! | `parse`, `tree`, `diagnostic` | from text to file, the places of all values, and how a mistake is shown |
-//! | `form`, `mended` | repairs values with the wrong form, so that the rest can be checked |
+//! | `recover`, `mended` | repairs values with the wrong form, so that the rest can be checked |
 //! | [`set`], `patch` | settings from the command line, and how they are put into the text |
 //! | `check` | mistakes in the meaning of a file, and warnings |
 //! | `resolve` | from file and seed to plan |
@@ -22,56 +22,30 @@
 //! | [`found`] | the record of a capsule |
 //! | `schema` | the JSON Schema of files, for editors |
 
-mod act;
 pub mod asked;
-mod check;
-mod clients;
-mod condition;
-mod decimal;
-mod diagnostic;
-mod draw;
-pub mod encoding;
-mod expect;
-mod file;
-mod form;
-pub mod found;
-mod json;
-mod json5;
-mod mended;
-mod message;
-mod names;
 mod parse;
-mod patch;
-mod path;
-mod probability;
-mod problem;
-mod rate;
-mod resolve;
-mod resolved;
-mod schema;
-pub mod set;
-mod spread;
-mod system;
-mod target;
-mod tree;
-mod written;
+mod recover;
+
+pub use crate::file::capsule as found;
+pub use crate::syntax::encoding;
+pub use crate::syntax::setting as set;
 
 pub use crate::duration;
-pub use act::EXAMPLES;
-pub use condition::marker_names;
-pub use diagnostic::{Diagnostic, Severity, steers};
+pub use crate::file::action::EXAMPLES;
+pub use crate::file::condition::marker_names;
+pub use crate::file::schema::schema;
+pub use crate::syntax::diagnostic::{Diagnostic, Severity, steers};
 pub use parse::{Field, fields};
-pub use schema::schema;
 
-use crate::plan::Plan;
+use crate::file::capsule::Found;
+use crate::file::expect::Expect;
+use crate::file::names::PropertyName;
+use crate::file::{File, SeedsMode};
+use crate::model::plan::Plan;
 use crate::scenario::asked::Part;
-use crate::scenario::diagnostic::Source;
-use crate::scenario::expect::Expect;
-use crate::scenario::file::{File, SeedsMode};
-use crate::scenario::found::Found;
-use crate::scenario::names::PropertyName;
 use crate::scenario::parse::Parsed;
-use crate::scenario::set::Setting;
+use crate::syntax::diagnostic::Source;
+use crate::syntax::setting::Setting;
 use std::collections::BTreeMap;
 
 /// A scenario that can run with every seed.
@@ -192,7 +166,7 @@ impl Scenario {
     /// plan of the text is equal to `plan`, except for `drawn` and `free`.
     #[must_use]
     pub fn resolved(&self, plan: &Plan, found: Option<&Found>) -> String {
-        resolved::resolved(&self.text, &self.plan(plan.seed), &plan.system, found)
+        crate::file::resolved::resolved(&self.text, &self.plan(plan.seed), &plan.system, found)
     }
 
     /// The text of a scenario with this plan: an ordinary file with the plan's seed, which lists only what differs from
@@ -200,6 +174,6 @@ impl Scenario {
     /// except for `drawn`, because a plan does not record which values were open.
     #[must_use]
     pub fn written(plan: &Plan, found: Option<&Found>, about: &str) -> String {
-        written::written(plan, found, about)
+        crate::write::written(plan, found, about)
     }
 }

@@ -4,17 +4,17 @@
 //! finds and repairs values with the wrong form, and `check` judges the meaning of everything that was not repaired. So
 //! one reading finds all mistakes of both kinds.
 
+use crate::file::File;
 use crate::scenario::asked::{Part, places};
-use crate::scenario::check::{check, warnings};
-use crate::scenario::diagnostic::{Diagnostic, Severity, Source};
-use crate::scenario::file::File;
-use crate::scenario::form::Form;
-use crate::scenario::json5::replacements;
-use crate::scenario::patch::Patched;
-use crate::scenario::path::Path;
-use crate::scenario::problem::{MOST, Problem, bare, offset};
-use crate::scenario::set::Setting;
-use crate::scenario::tree::{Inner, Member, Node};
+use crate::scenario::recover::Form;
+use crate::syntax::diagnostic::{Diagnostic, Severity, Source};
+use crate::syntax::json5::replacements;
+use crate::syntax::patch::Patched;
+use crate::syntax::path::Path;
+use crate::syntax::problem::{MOST, Problem, bare, offset};
+use crate::syntax::setting::Setting;
+use crate::syntax::spans::{Inner, Member, Node};
+use crate::validate::{check, warnings};
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -6,8 +6,8 @@
 //! an idle one or opens a new one. A request is given up after ten times its client's patience. Whether it took effect
 //! stays unknown, so its session is not used again.
 
+mod scripted;
 mod session;
-mod told;
 mod workload;
 
 use crate::chance::{Key, Keys, Purpose, between};

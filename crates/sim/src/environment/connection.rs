@@ -8,9 +8,9 @@
 
 use crate::environment::Environment;
 use crate::environment::flight::{Envelope, Way};
-use crate::intercept::Held;
+use crate::net::intercept::Held;
 use crate::queue::event::Scheduled;
-use crate::trace::What;
+use crate::record::trace::What;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Nanos, NodeId};
 

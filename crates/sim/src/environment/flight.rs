@@ -5,12 +5,12 @@
 //! `payloads`.
 
 use crate::environment::Environment;
-use crate::intercept::Judgement;
-use crate::network::Fate;
-use crate::payloads::Sent;
+use crate::net::intercept::Judgement;
+use crate::net::network::Fate;
+use crate::net::payloads::Sent;
 use crate::plan::MessagePick;
 use crate::queue::event::Scheduled;
-use crate::trace::{Detail, UNTOLD, What};
+use crate::record::trace::{Detail, UNTOLD, What};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Index, Nanos, NodeId};
 

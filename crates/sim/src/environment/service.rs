@@ -7,7 +7,7 @@ use crate::chance::mix;
 use crate::clients::{Asked, Patience, Request, Says};
 use crate::environment::{Answer, Environment, command_detail};
 use crate::queue::event::Scheduled;
-use crate::trace::What;
+use crate::record::trace::What;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 

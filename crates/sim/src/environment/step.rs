@@ -3,13 +3,13 @@
 //! These records go into the digest, the trace, the checks and the gauges. The last look at each replica goes into the
 //! table `looks`.
 
-use crate::administered::Administered;
+use crate::contract_types::{Alarm, HardState, Transferred};
 use crate::environment::flight::{Envelope, message_detail};
 use crate::environment::{Environment, command_detail};
+use crate::node::process::live;
 use crate::predicate::Aspects;
-use crate::process::live;
-use crate::trace::{Detail, What};
-use crate::words::{Alarm, HardState, Transferred};
+use crate::record::admin_requests::Administered;
+use crate::record::trace::{Detail, What};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;

@@ -1,12 +1,12 @@
 //! What nodes write to their disks, and what becomes of it.
 
-use crate::contents::Content;
-use crate::disk::Condition;
+use crate::contract_types::{HardState, Snapshot, StateName};
 use crate::environment::Environment;
+use crate::node::disk::Condition;
 use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
-use crate::trace::{Detail, What};
-use crate::words::{HardState, Snapshot, StateName};
+use crate::record::contents::Content;
+use crate::record::trace::{Detail, What};
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 

@@ -3,10 +3,10 @@
 //! What a step does, and whether it violates a property, can depend on this history as well as on the node.
 //! So its fingerprint is part of every state, and of the key under which a step is cached.
 
-use crate::decoded::TraceEvent;
 use crate::environment::Environment;
 use crate::explore::fingerprint;
-use crate::trace::Record;
+use crate::record::decoded::TraceEvent;
+use crate::record::trace::Record;
 use whitewater_check::observe::Role;
 
 /// How far schedules got. Each field is the maximum over single schedules.

@@ -12,28 +12,28 @@
 //! |---|---|
 //! | choices, bounds, and the explorer | this file |
 //! | states, and what may happen in them | `state` |
-//! | the steps that nodes are known to do | `known` |
+//! | the steps that nodes are known to do | `step_cache` |
 //! | a real cluster, to try steps and to judge states | `trial` |
 //! | fingerprints of nodes and messages | `observe` |
 //! | the history that nodes share | `ledger` |
 //! | random schedules | `sample` |
-//! | a schedule as a scenario | `told` |
+//! | a schedule as a scenario | `to_plan` |
 
 mod fingerprint;
-mod known;
 mod ledger;
 mod observe;
 mod sample;
 mod state;
-mod told;
+mod step_cache;
+mod to_plan;
 mod trial;
 
 pub use fingerprint::{Fingerprint, Table, fingerprint};
 pub use ledger::Reached;
 pub use sample::Sample;
 
-use crate::explore::known::Known;
 use crate::explore::state::State;
+use crate::explore::step_cache::Known;
 use crate::plan::Plan;
 use crate::replica::{System, Unsupported};
 use std::fmt;
@@ -239,7 +239,7 @@ impl<S: System> fmt::Debug for Exploration<S> {
 impl<S: System> Exploration<S> {
     /// Begins with a cluster whose nodes have just started.
     pub(crate) fn new(plan: &Plan, bounds: Bounds, grain: Grain) -> Result<Self, Unsupported> {
-        let known = Known::<S>::new(told::laboratory(plan), bounds)?;
+        let known = Known::<S>::new(to_plan::laboratory(plan), bounds)?;
         let first = known.first(bounds);
         let grain = if known.keeps_messages() { grain } else { Grain::Events };
         let (way, reached, sampled) = Default::default();
@@ -311,7 +311,7 @@ impl<S: System> Explorer for Exploration<S> {
 
     fn scenario(&mut self) -> Plan {
         let reads_clock = self.here().shared.reads_clock;
-        told::scenario(&mut self.known.trial, &self.way, reads_clock)
+        to_plan::scenario(&mut self.known.trial, &self.way, reads_clock)
     }
 
     fn reached(&self) -> Option<Reached> {
@@ -326,7 +326,7 @@ impl<S: System> Explorer for Exploration<S> {
         let trial = &mut self.known.trial;
         let (way, finding) = trial.program_failure.take()?;
         let refusal = trial.refusal.take();
-        let plan = told::scenario(trial, &way, true);
+        let plan = to_plan::scenario(trial, &way, true);
         trial.refusal = refusal;
         Some((finding, plan, way.len()))
     }

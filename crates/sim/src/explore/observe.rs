@@ -5,8 +5,8 @@
 use crate::environment::flight::Envelope;
 use crate::explore::state::{Flying, Node};
 use crate::explore::{Fingerprint, fingerprint};
+use crate::record::trace::What;
 use crate::replica::{Replica, System};
-use crate::trace::What;
 use crate::world::World;
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::Ordering;

@@ -1,6 +1,6 @@
 //! The events of the event queue, each packed into one word.
 
-use crate::words::Alarm;
+use crate::contract_types::Alarm;
 use whitewater_check::types::NodeId;
 
 /// A scheduled event.

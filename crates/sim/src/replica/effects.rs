@@ -4,13 +4,13 @@
 //! world does not correct a wrong order. After a `sync`, which blocks the process, the following effects wait until the
 //! sync has finished.
 
+use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
 use crate::environment::Environment;
 use crate::environment::MOST_ENTRIES;
-use crate::payloads::Payloads;
-use crate::payloads::Sent;
-use crate::process::Effect;
+use crate::net::payloads::Payloads;
+use crate::net::payloads::Sent;
+use crate::node::process::Effect;
 use crate::replica::Replica;
-use crate::words::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
 use std::sync::atomic::Ordering;
 use std::{fmt, iter};
 use whitewater_check::membership::Membership;

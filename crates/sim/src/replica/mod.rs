@@ -35,11 +35,11 @@
 
 pub mod effects;
 
-pub use crate::words::TornRecord;
+pub use crate::contract_types::TornRecord;
 
+use crate::contract_types::{HardState, Snapshot, Timer, Transferred};
 use crate::plan::SystemConfig;
 use crate::replica::effects::Effects;
-use crate::words::{HardState, Snapshot, Timer, Transferred};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observe};
 use whitewater_check::property::Property;

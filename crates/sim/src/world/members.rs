@@ -6,8 +6,8 @@
 use crate::plan::Plan;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::configurations::Committed;
-use crate::world::orders::Wish;
+use crate::world::admin_requests::Wish;
+use crate::world::liveness::configurations::Committed;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, NodeId, Term};

@@ -3,54 +3,43 @@
 //! Every step takes the same path: event, replica, effects, look, checks, digest. This file contains only this path.
 //! Faults, the timeline and the end of a run have files of their own.
 
+pub(crate) mod admin_requests;
 pub(crate) mod calls;
-pub(crate) mod configurations;
-pub(crate) mod contact;
-pub mod culprit;
-pub(crate) mod excuse;
 pub mod expectations;
 pub(crate) mod faults;
-pub(crate) mod health;
-pub(crate) mod instant;
-pub(crate) mod judge;
+pub(crate) mod linearizability;
+pub(crate) mod liveness;
 pub(crate) mod members;
-pub(crate) mod mishaps;
 pub(crate) mod narration;
-pub(crate) mod nemesis;
-pub(crate) mod orders;
-pub(crate) mod quorum;
+pub mod panic;
 pub mod scene;
-pub(crate) mod settle;
 pub(crate) mod start;
 pub(crate) mod systems;
-pub(crate) mod targets;
-pub(crate) mod timeline;
-pub(crate) mod traffic;
 pub(crate) mod watch;
 
 use crate::clients::Request;
-use crate::disk::Condition;
+use crate::contract_types::{Alarm, Timer};
 use crate::environment::Environment;
 use crate::environment::flight::Envelope;
-use crate::payloads::Payloads;
+use crate::net::payloads::Payloads;
+use crate::node::disk::Condition;
+use crate::node::process::{Due, Input};
 use crate::plan::Plan;
 use crate::predicate::Aspects;
-use crate::process::{Due, Input};
 use crate::queue::event::Scheduled;
+use crate::record::trace::{Detail, What};
 use crate::replica::effects::Effects;
 use crate::replica::{Event, Message, Replica, System};
-use crate::trace::{Detail, What};
 use crate::verdict::Rung;
-use crate::words::{Alarm, Timer};
-use crate::world::contact::Contact;
-use crate::world::excuse::LastHeard;
-use crate::world::instant::Instant;
+use crate::world::faults::nemesis::Nemesis;
+use crate::world::faults::timeline::Timeline;
+use crate::world::liveness::excuse::LastHeard;
+use crate::world::liveness::livelock::Instant;
+use crate::world::liveness::settle::Settle;
+use crate::world::liveness::step_down::Contact;
 use crate::world::members::Roster;
-use crate::world::nemesis::Nemesis;
 use crate::world::scene::Spectator;
-use crate::world::settle::Settle;
 use crate::world::systems::Systems;
-use crate::world::timeline::Timeline;
 use crate::world::watch::Watch;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::Observe;
@@ -293,7 +282,7 @@ impl<S: System> World<S> {
                     }
                 }
                 self.in_system = false;
-            } else if let crate::process::Effect::Send(slot) = effect {
+            } else if let crate::node::process::Effect::Send(slot) = effect {
                 self.environment.messages.release(slot);
             }
         }

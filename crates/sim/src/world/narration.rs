@@ -1,4 +1,4 @@
-//! Adds what happens in the world to the [`Story`](crate::story::Story) of a run, if it has one.
+//! Adds what happens in the world to the [`Story`](crate::record::actions::Story) of a run, if it has one.
 
 use crate::plan::{Act, Target};
 use crate::replica::System;

@@ -4,16 +4,16 @@
 //! and after every act, and may end the run. It cannot change the run: the digest is the same with and without a
 //! spectator. A run without a spectator has no extra cost.
 
-use crate::contents::Content;
-use crate::disk::{Condition, Disk};
+use crate::contract_types::HardState;
+pub use crate::contract_types::Leases;
 use crate::environment::Environment;
+use crate::node::disk::{Condition, Disk};
+use crate::node::process::{Process, TimerState};
 use crate::predicate::Predicate;
-use crate::process::{Process, TimerState};
 use crate::queue::event::Scheduled;
+use crate::record::contents::Content;
+use crate::record::trace::DiskState;
 use crate::replica::{Replica, System};
-use crate::trace::DiskState;
-use crate::words::HardState;
-pub use crate::words::Leases;
 use crate::world::World;
 use crate::world::watch::View;
 use std::fmt;

@@ -1,13 +1,13 @@
 //! How a cluster begins, and a node starts or restarts from what its disk holds.
 
 use crate::chance::Purpose;
-use crate::disk::Torn;
+use crate::node::disk::Torn;
 use crate::plan::Stored;
 use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
+use crate::record::trace::{Detail, What};
 use crate::replica::effects::Effects;
 use crate::replica::{Ability, StartState, System};
-use crate::trace::{Detail, What};
 use crate::world::World;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::NodeId;

@@ -3,7 +3,7 @@
 use crate::plan::{Act, MEMBERS, Order, Plan, SystemConfig};
 use crate::replica::{Ability, System, Unsupported};
 use crate::single::of_one_node;
-use crate::world::culprit::configured;
+use crate::world::panic::configured;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;

@@ -3,8 +3,8 @@
 //! Each thread has a process of its own, which starts when it is first needed, and again after one has ended. How a process
 //! is started and watched is up to the command.
 
-use crate::program::lines::{Hello, Line};
-use crate::program::mistakes::{QUOTED, blame, understood};
+use crate::program::errors::{QUOTED, blame, understood};
+use crate::program::protocol::{Hello, Line};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;

@@ -3,19 +3,19 @@
 //! `languages/README.md` describes the lines. They say what [`Event`] and [`Effects`] say, and nothing else. What the log
 //! holds is known from what the program has written, unless it shows its log itself.
 
-mod lines;
+mod convert;
+mod errors;
 mod link;
-mod mistakes;
-mod words;
+mod protocol;
 
 use crate::Listed;
-use crate::program::lines::{
-    Answer, Effect, KnownTimer, Line, Outcome, Record, Start, State, Tail, Timer as Alarm,
-};
-use crate::program::link::{LAUNCH, Launch, Link, ask, begin};
-use crate::program::mistakes::{QUOTED, blame, understood};
-use crate::program::words::{
+use crate::program::convert::{
     command, command_shown, entry, entry_shown, info, members_shown, membership, named, node, shown,
+};
+use crate::program::errors::{QUOTED, blame, understood};
+use crate::program::link::{LAUNCH, Launch, Link, ask, begin};
+use crate::program::protocol::{
+    Answer, Effect, KnownTimer, Line, Outcome, Record, Start, State, Tail, Timer as Alarm,
 };
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -29,8 +29,8 @@ use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsup
 use whitewater_sim::run::Simulation;
 use whitewater_sim::words::{HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
 
-pub use crate::program::lines::schema;
 pub use crate::program::link::{Peer, Starter, is_named};
+pub use crate::program::protocol::schema;
 
 /// The name of the system in scenarios.
 pub const NAME: &str = PROGRAM;
@@ -131,7 +131,7 @@ impl System for Program {
         let state = String::from_utf8_lossy(effects.attached(boot.snapshot.state)).into_owned();
         let kept = String::from_utf8_lossy(effects.kept()).into_owned();
         let Snapshot { last_index, last_term, .. } = boot.snapshot;
-        let snapshot = lines::Snapshot { last_index, last_term, state: state.as_str().into() };
+        let snapshot = protocol::Snapshot { last_index, last_term, state: state.as_str().into() };
         let line = Line::Start(Start {
             node: shown(boot.node),
             now: effects.clock(),
@@ -315,7 +315,7 @@ impl Server {
             Effect::Restore(snapshot) => effects.restore(named(&snapshot, states)),
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::Halt => effects.halt(),
-            Effect::Transferred(lines::Transferred { to, outcome }) => {
+            Effect::Transferred(protocol::Transferred { to, outcome }) => {
                 let outcome = match outcome {
                     Outcome::Done => Transferred::Done,
                     Outcome::GaveUp => Transferred::GaveUp,
@@ -380,9 +380,9 @@ impl Server {
 
     fn show(&mut self, state: State<'_>) {
         self.look.role = match state.role {
-            lines::Role::Follower => Role::Follower,
-            lines::Role::Candidate => Role::Candidate,
-            lines::Role::Leader => Role::Leader,
+            protocol::Role::Follower => Role::Follower,
+            protocol::Role::Candidate => Role::Candidate,
+            protocol::Role::Leader => Role::Leader,
         };
         self.look.term = state.term;
         self.look.commit_index = state.commit_index;

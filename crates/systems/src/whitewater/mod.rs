@@ -3,11 +3,11 @@
 //! | content | file |
 //! |---|---|
 //! | the system, its replica, and what the checks observe | this file |
-//! | the node's effects as effects of the world | `desk` |
+//! | the node's effects as effects of the world | `effects` |
 //! | the list of drivers with a mistake | `driver` |
 //! | changes of the members | `members` |
 //! | the options in a scenario | `options` |
-//! | messages as a driver with a mistake passes them | `post` |
+//! | messages as a driver with a mistake passes them | `faulty_messages` |
 //! | the steps that a planted mistake changes | `truth` |
 //! | messages in the form that the world transports | `wire` |
 //!
@@ -15,11 +15,11 @@
 //! replaces a rule in the node's table, or uses a [`Driver`] that makes a mistake.
 
 pub mod bugs;
-mod desk;
 mod driver;
+mod effects;
+mod faulty_messages;
 mod members;
 mod options;
-mod post;
 mod truth;
 mod wire;
 
@@ -27,7 +27,7 @@ pub use crate::whitewater::driver::Driver;
 pub use crate::whitewater::options::{HONEST_AFTER, HONEST_IN};
 pub use crate::whitewater::wire::Wire;
 
-use crate::whitewater::desk::{DriverState, Out};
+use crate::whitewater::effects::{DriverState, Out};
 use crate::whitewater::options::Options;
 use crate::whitewater::truth::{Did, Truth};
 use std::borrow::Cow;

@@ -1,0 +1,169 @@
+//! Capsules: a failing run as a scenario file that needs nothing else to replay.
+//!
+//! A capsule is the scenario with every random draw written out, together with what the run found. A replay of a
+//! capsule goes on to the end of the plan, even if the original run ended early.
+
+use crate::jobs::batch::{Batch, MakeRunner};
+use crate::shrink::Shrunk;
+use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
+use whitewater_sim::ladder::encode;
+use whitewater_sim::plan::{Expect, Plan};
+use whitewater_sim::run::Settings;
+use whitewater_sim::scenario::Scenario;
+use whitewater_sim::scenario::found::{Found, ShrunkFrom};
+use whitewater_sim::trace::Keep;
+use whitewater_sim::verdict::Verdict;
+
+/// Returns the text of a capsule for a run of `plan` that ended in `verdict`, with its ladder of digests. `schema` is
+/// the path from the capsule to the schema, for editors.
+#[must_use]
+pub fn capsule(
+    batch: &Batch<'_>,
+    plan: &Plan,
+    verdict: &Verdict,
+    finding: &Finding,
+    schema: Option<&str>,
+) -> String {
+    let found = found(verdict, finding);
+    if found.is_unmet_expectation() {
+        return with_schema(
+            Scenario::written(&single_run(plan), Some(&found), batch.scenario.about()),
+            schema,
+        );
+    }
+    pointed(batch.scenario.resolved(plan, Some(&found)), schema)
+}
+
+/// The plan with a fixed seed, without the expectations that apply to many seeds together.
+#[must_use]
+pub fn single_run(plan: &Plan) -> Plan {
+    let is_pooled =
+        |expect: &Expect| plan.free && matches!(expect, Expect::Sometimes(_) | Expect::Measured { .. });
+    let expect = plan.expect.iter().filter(|expect| !is_pooled(expect)).cloned().collect();
+    Plan { expect, free: false, drawn: Vec::new(), ..plan.clone() }
+}
+
+/// Returns the text of a capsule for a plan that was shrunk from another run. It runs the plan once more for that.
+/// Returns `None` if the run does not violate the property.
+#[must_use]
+pub fn small_capsule(
+    plan: &Plan,
+    property: Property,
+    runner: MakeRunner,
+    from: &ShrunkFrom,
+    schema: Option<&str>,
+) -> Option<String> {
+    small(plan, property, runner, from, schema, "")
+}
+
+/// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The text also says what was proven
+/// about the faults that are left.
+#[must_use]
+pub fn shrunk_capsule(
+    shrunk: &Shrunk,
+    property: Property,
+    runner: MakeRunner,
+    from: &ShrunkFrom,
+    schema: Option<&str>,
+) -> Option<String> {
+    let proven = match (shrunk.needs_every_fault(), shrunk.needs.is_empty()) {
+        (true, true) => " It takes no fault.",
+        (true, false) => " Every fault that is left is needed.",
+        (false, _) => {
+            " Perhaps not every fault that is left is needed: the budget was spent before that was proven."
+        }
+    };
+    small(&shrunk.plan, property, runner, from, schema, proven)
+}
+
+/// Returns the text of a small capsule. `proven` is what it says about its faults.
+fn small(
+    plan: &Plan,
+    property: Property,
+    runner: MakeRunner,
+    from: &ShrunkFrom,
+    schema: Option<&str>,
+    proven: &str,
+) -> Option<String> {
+    let found = Found { shrunk_from: Some(from.clone()), ..found_again(plan, property, runner)? };
+    let about = format!(
+        "{} is violated. This is what is left of seed {} of `{}`: {} of {} steps.{proven}",
+        property.title(),
+        from.seed,
+        from.scenario,
+        found.step,
+        from.steps
+    );
+    Some(with_schema(Scenario::written(plan, Some(&found), &about), schema))
+}
+
+/// Returns the text of a capsule for a schedule that an exploration has found, and the number of steps up to the violation.
+/// `None` if a run of the schedule does not violate the property.
+#[must_use]
+pub fn explored_capsule(
+    plan: &Plan,
+    property: Property,
+    runner: MakeRunner,
+    about: &str,
+) -> Option<(String, u64)> {
+    let found = found_again(plan, property, runner)?;
+    Some((Scenario::written(plan, Some(&found), about), found.step))
+}
+
+/// Runs a plan, and returns what it finds of this property.
+fn found_again(plan: &Plan, property: Property, runner: MakeRunner) -> Option<Found> {
+    let settings = Settings { keep: Keep::Nothing, ladder: true, ..Settings::default() };
+    let verdict = runner().run(plan.clone(), &settings).ok()?;
+    Some(found(&verdict, verdict.found_of(property)?))
+}
+
+/// Adds the path of the schema to the text of a scenario that has none.
+fn with_schema(text: String, schema: Option<&str>) -> String {
+    match schema {
+        None => text,
+        Some(schema) => {
+            let schema = schema.replace('\\', "\\\\").replace('"', "\\\"");
+            text.replacen("{\n", &format!("{{\n  \"$schema\": \"{schema}\",\n"), 1)
+        }
+    }
+}
+
+/// What a run found, in the form that a capsule stores.
+pub(crate) fn found(verdict: &Verdict, finding: &Finding) -> Found {
+    Found {
+        property: finding.property,
+        step: u64::from(finding.at.step.max(1)),
+        time: Some(finding.at.time),
+        digest: verdict.digest,
+        version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+        system: Some(verdict.system.clone()),
+        facts: facts(finding),
+        ladder: Some(encode(&verdict.ladder)),
+        shrunk_from: None,
+    }
+}
+
+/// Returns the scenario of one run with every random draw written out. It does not run the plan, so the text says
+/// nothing about findings.
+#[must_use]
+pub fn written_out(batch: &Batch<'_>, seed: u64, schema: Option<&str>) -> String {
+    pointed(batch.scenario.resolved(&batch.plan(seed), None), schema)
+}
+
+/// The facts of a finding, as text.
+#[must_use]
+pub fn facts(finding: &Finding) -> Vec<String> {
+    finding.facts.iter().map(|fact| fact.text.clone()).collect()
+}
+
+/// Replaces the path of the schema in the text of a scenario file.
+fn pointed(text: String, schema: Option<&str>) -> String {
+    const SCHEMA: &str = "  \"$schema\": ";
+    let Some(schema) = schema else { return text };
+    let line = |line: &str| match line.starts_with(SCHEMA) {
+        true => format!("{SCHEMA}\"{}\",\n", schema.replace('\\', "\\\\").replace('"', "\\\"")),
+        false => format!("{line}\n"),
+    };
+    text.lines().map(line).collect()
+}

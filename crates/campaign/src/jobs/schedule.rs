@@ -1,0 +1,95 @@
+//! The seed scheduler of `run` and `fuzz`.
+//!
+//! `fuzz` takes one seed of each scenario in turn, so no scenario waits for another. `run` finishes one
+//! scenario before the next, so it can print results early. Both take the lowest seeds first: if a campaign
+//! ends early, the same runs can be repeated.
+
+use crate::jobs::seeds::SeedRange;
+use crate::jobs::shard::Shard;
+
+/// The runs that are left.
+#[derive(Clone, Debug)]
+pub struct Turns {
+    shard: Shard,
+    /// For each scenario, its seeds and how many of them were taken.
+    rows: Vec<(SeedRange, u64)>,
+    /// The index of the next scenario.
+    turn: usize,
+}
+
+impl Turns {
+    /// All runs of this shard.
+    #[must_use]
+    pub fn new(seeds: impl IntoIterator<Item = SeedRange>, shard: Shard) -> Self {
+        Self { shard, rows: seeds.into_iter().map(|seeds| (seeds, 0)).collect(), turn: 0 }
+    }
+
+    /// The number of runs in total.
+    #[must_use]
+    pub fn total(&self) -> u128 {
+        self.rows.iter().map(|(seeds, _)| self.shard.count(*seeds)).sum()
+    }
+
+    /// Leaves out the first `count` runs of a scenario, because they are done.
+    pub fn skip(&mut self, place: usize, count: u64) {
+        self.rows[place].1 += count;
+    }
+
+    /// Takes the next run. Returns the index of its scenario and its seed.
+    pub fn take(&mut self) -> Option<(usize, u64)> {
+        for _ in 0..self.rows.len() {
+            let place = self.turn;
+            self.turn = (self.turn + 1) % self.rows.len();
+            let (seeds, taken) = &mut self.rows[place];
+            if let Some(seed) = self.shard.seed(*seeds, *taken) {
+                *taken += 1;
+                return Some((place, seed));
+            }
+        }
+        None
+    }
+
+    /// Like [`Turns::take`], but stays with a scenario until it has no seeds left.
+    pub(crate) fn take_sequentially(&mut self) -> Option<(usize, u64)> {
+        self.take().inspect(|(place, _)| self.turn = *place)
+    }
+
+    /// The seeds of a scenario up to the last one that was taken. `None` if none was taken.
+    #[must_use]
+    pub fn taken(&self, place: usize) -> Option<SeedRange> {
+        let (seeds, taken) = self.rows[place];
+        SeedRange::new(seeds.first(), self.shard.seed(seeds, taken.checked_sub(1)?)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scenarios_take_turns_until_each_has_run_out() {
+        let seeds = ["1..3", "8..8", "5..6"].map(|seeds| seeds.parse().unwrap());
+        let mut turns = Turns::new(seeds, Shard::WHOLE);
+        assert_eq!((turns.total(), turns.taken(0)), (6, None));
+        let all: Vec<_> = std::iter::from_fn(|| turns.take()).collect();
+        assert_eq!(all, [(0, 1), (1, 8), (2, 5), (0, 2), (2, 6), (0, 3)]);
+        assert_eq!(turns.taken(2), "5..6".parse().ok());
+    }
+
+    #[test]
+    fn sequential_order_finishes_each_scenario_first() {
+        let mut turns =
+            Turns::new(["1..3", "8..8", "5..6"].map(|seeds| seeds.parse().unwrap()), Shard::WHOLE);
+        let all: Vec<_> = std::iter::from_fn(|| turns.take_sequentially()).collect();
+        assert_eq!(all, [(0, 1), (0, 2), (0, 3), (1, 8), (2, 5), (2, 6)]);
+    }
+
+    #[test]
+    fn a_shard_takes_its_own() {
+        let mut turns = Turns::new(["1..8".parse().unwrap()], "2/3".parse().unwrap());
+        assert_eq!((turns.total(), turns.take(), turns.take()), (3, Some((0, 2)), Some((0, 5))));
+        assert_eq!(turns.taken(0), "1..5".parse().ok());
+        turns.skip(0, 1);
+        assert_eq!((turns.taken(0), turns.take()), ("1..8".parse().ok(), None));
+    }
+}

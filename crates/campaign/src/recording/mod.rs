@@ -1,0 +1,278 @@
+//! A film is a recording of one run. It shows the state of every node at any moment, and finds the moment at which a
+//! value was last written.
+//!
+//! The recorder looks at the cluster after every step and every act, and stores only what has changed. The trace is
+//! added at the end of the run. So a film needs about as much memory as the trace, and not a copy of every log at every
+//! moment.
+//!
+//! | what | file |
+//! |---|---|
+//! | one node: its state and its logs over time | [`reel`] |
+//! | the trace, indexed by step, and the path of each message | [`tape`] |
+//! | the spectator that records the run | `recorder` |
+
+mod recorder;
+pub mod reel;
+pub mod tape;
+
+use crate::recording::recorder::{Camera, Recorder};
+use crate::recording::reel::{Frame, Plight, Reel, Timers};
+use crate::recording::tape::Tape;
+use std::cell::RefCell;
+use std::rc::Rc;
+use whitewater_check::finding::Findings;
+use whitewater_check::property::Property;
+use whitewater_check::statement::Evidence;
+use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
+use whitewater_sim::contents::Content;
+use whitewater_sim::plan::Plan;
+use whitewater_sim::replica::Unsupported;
+use whitewater_sim::run::{Runner, Settings};
+use whitewater_sim::scene::Leases;
+use whitewater_sim::trace::{Keep, Record};
+use whitewater_sim::verdict::Verdict;
+
+/// A moment of a film, counted from 0: the end of a step, or an act on the cluster.
+pub type Moment = usize;
+
+/// The facts about a moment that belong to no node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Instant {
+    /// Virtual time in nanoseconds.
+    pub time: Nanos,
+    /// The step that ended at this moment, and its node. `None` if the moment is an act on the cluster.
+    pub ended: Option<(u32, NodeId)>,
+    /// The number of records in the trace up to this moment.
+    pub noted: usize,
+}
+
+/// A recording of one run.
+#[derive(Clone, Debug)]
+pub struct Film {
+    moments: Vec<Instant>,
+    /// Every step that ended, with its node and its moment, in order.
+    ended: Vec<(u32, NodeId, Moment)>,
+    reels: Vec<Reel>,
+    tape: Tape,
+    /// For each node, its timers, each with the first moment for which they are valid.
+    timers: Vec<Vec<(Moment, Timers)>>,
+    /// The shortest election timeout.
+    patience: Nanos,
+    /// For each node.
+    plights: Vec<Plight>,
+    findings: Findings,
+    mistakes: Vec<At>,
+    leases: Leases,
+    contents: Vec<Content>,
+}
+
+/// Runs a plan and records a film of it.
+///
+/// # Errors
+///
+/// Returns an error if the system cannot run the plan.
+pub fn film(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+) -> Result<(Verdict, Film), Unsupported> {
+    film_until(runner, plan, settings, u32::MAX)
+}
+
+/// Like [`film()`], but ends the run after step `last` at the latest. With `Settings::goes_on` the film also shows what
+/// happens after a violation, which otherwise ends the run. With the checks off it does not show the entries that a
+/// snapshot has replaced.
+///
+/// # Errors
+///
+/// Returns an error if the system cannot run the plan.
+pub fn film_until(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+    last: u32,
+) -> Result<(Verdict, Film), Unsupported> {
+    shoot(runner, plan, settings, last, false)
+}
+
+/// Like [`film()`], but also keeps what the records of the trace are about in full; see [`Film::content`].
+///
+/// # Errors
+///
+/// Returns an error if the system cannot run the plan.
+pub fn film_in_full(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+) -> Result<(Verdict, Film), Unsupported> {
+    shoot(runner, plan, settings, u32::MAX, true)
+}
+
+fn shoot(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+    last: u32,
+    in_full: bool,
+) -> Result<(Verdict, Film), Unsupported> {
+    let patience = plan.timing.election_timeout_min;
+    let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes)));
+    let camera = Camera { recorder: Rc::clone(&recorder), last, in_full };
+    let settings = Settings { keep: Keep::All, ..*settings };
+    let verdict = runner.watched(plan, &settings, Box::new(camera))?;
+    let film = Film { patience, ..recorder.take().developed(verdict.trace.clone()) };
+    Ok((verdict, film))
+}
+
+impl Film {
+    /// The moments, in order. Empty if the runner shows no scenes.
+    #[must_use]
+    pub fn moments(&self) -> &[Instant] {
+        &self.moments
+    }
+
+    /// The number of nodes.
+    #[must_use]
+    pub fn nodes(&self) -> u8 {
+        self.reels.len() as u8
+    }
+
+    /// The recorded states and logs of a node.
+    #[must_use]
+    pub fn reel(&self, node: NodeId) -> &Reel {
+        &self.reels[node.slot()]
+    }
+
+    /// The trace, indexed by step.
+    #[must_use]
+    pub fn tape(&self) -> &Tape {
+        &self.tape
+    }
+
+    /// The facts of the first finding of a property, as values.
+    #[must_use]
+    pub fn evidence(&self, property: Property) -> &[Evidence] {
+        self.findings.evidence(property)
+    }
+
+    /// The steps at which a planted bug made a difference, if the system reports them. They are there to check
+    /// explanations. An explanation must not use them.
+    #[must_use]
+    pub fn mistakes(&self) -> &[At] {
+        &self.mistakes
+    }
+
+    /// Whether leaders may answer reads during a lease.
+    #[must_use]
+    pub fn leases(&self) -> Leases {
+        self.leases
+    }
+
+    /// What the record at this position of the trace is about in full. `None` if there is nothing more to say, or if the film
+    /// was not taken by [`film_in_full`].
+    #[must_use]
+    pub fn content(&self, place: usize) -> Option<&Content> {
+        let row = self.contents.binary_search_by_key(&place, |content| content.record).ok()?;
+        self.contents.get(row)
+    }
+
+    /// The timers of a node at a moment.
+    #[must_use]
+    pub fn timers(&self, node: NodeId, moment: Moment) -> Timers {
+        let timers = &self.timers[node.slot()];
+        let until = timers.partition_point(|(from, _)| *from <= moment);
+        until.checked_sub(1).map_or_else(Timers::default, |row| timers[row].1)
+    }
+
+    /// The shortest election timeout that a node may draw.
+    #[must_use]
+    pub fn patience(&self) -> Nanos {
+        self.patience
+    }
+
+    /// What keeps a node from working at the end of the run. `None` if the runner did not show the end.
+    #[must_use]
+    pub fn plight(&self, node: NodeId) -> Option<Plight> {
+        self.plights.get(node.slot()).copied()
+    }
+
+    /// The state of a node at a moment.
+    #[must_use]
+    pub fn frame(&self, node: NodeId, moment: Moment) -> Frame {
+        self.reel(node).frame(moment)
+    }
+
+    /// The entry at an index of a node's log in memory, at a moment. `None` if there is no such entry or the node is
+    /// down.
+    #[must_use]
+    pub fn entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
+        self.reel(node).memory.entry(index, moment)
+    }
+
+    /// The term of the entry at an index of a node's log in memory, at a moment. `None` if there is no such entry.
+    #[must_use]
+    pub fn term_at(&self, node: NodeId, index: Index, moment: Moment) -> Option<Term> {
+        self.entry(node, index, moment).map(|entry| entry.term)
+    }
+
+    /// The entry at an index of a node's durable log, at a moment. `None` if there is no such entry.
+    #[must_use]
+    pub fn stored(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
+        self.reel(node).disk.entry(index, moment)
+    }
+
+    /// The index and the term of the last entry in a node's log in memory. Zeros if the log is empty.
+    #[must_use]
+    pub fn last(&self, node: NodeId, moment: Moment) -> (Index, Term) {
+        let index = self.frame(node, moment).last_index;
+        (index, self.entry(node, index, moment).map_or(0, |entry| entry.term))
+    }
+
+    /// The moment at which a step of a node ended. If the step never ended, the first moment at which it could have
+    /// ended.
+    #[must_use]
+    pub fn end_of(&self, step: u32, node: NodeId) -> Moment {
+        let row = self.ended.partition_point(|(of, by, _)| (*of, *by) < (step, node));
+        let found = self.ended.get(row).filter(|(of, by, _)| (*of, *by) == (step, node));
+        found.map(|(.., moment)| *moment).unwrap_or_else(|| {
+            let place = self.tape.of_step(step).map(|(place, _)| place).next();
+            place.map_or(0, |place| self.after(place))
+        })
+    }
+
+    /// The first moment whose trace includes the record at this position, or else the last moment.
+    #[must_use]
+    pub fn after(&self, place: usize) -> Moment {
+        let moment = self.moments.partition_point(|instant| instant.noted <= place);
+        moment.min(self.moments.len().saturating_sub(1))
+    }
+
+    /// The last moment before the record at this position of the trace, or else the first moment.
+    #[must_use]
+    pub fn before(&self, place: usize) -> Moment {
+        self.moments.partition_point(|instant| instant.noted <= place).saturating_sub(1)
+    }
+
+    /// The number of records in the trace up to a moment.
+    #[must_use]
+    pub fn noted(&self, moment: Moment) -> usize {
+        self.moments.get(moment).map_or(0, |instant| instant.noted)
+    }
+
+    /// The event that began the step that ended at this moment, with its position in the trace. `None` if no step of
+    /// this node ended there.
+    #[must_use]
+    pub fn event(&self, node: NodeId, moment: Moment) -> Option<(usize, &Record)> {
+        let (step, of) = self.moments.get(moment)?.ended?;
+        (of == node).then(|| self.tape.event(step)).flatten()
+    }
+
+    /// The time and step of a moment, as seen from this node.
+    #[must_use]
+    pub fn at(&self, node: NodeId, moment: Moment) -> At {
+        let Some(instant) = self.moments.get(moment) else { return At { node, ..At::default() } };
+        let own = instant.ended.filter(|(_, of)| *of == node).map(|(step, _)| step);
+        let last = || self.tape.last_step(node, instant.noted);
+        At { time: instant.time, step: own.unwrap_or_else(last), node }
+    }
+}

@@ -1,0 +1,166 @@
+//! One thread of a campaign: runs seeds, adds up their results, and writes a capsule when a run fails.
+
+use crate::failures::capsule::capsule;
+use crate::failures::finding::failure;
+use crate::failures::group::{Group, Place};
+use crate::jobs::batch::Batch;
+use crate::runner::determinism::Difference;
+use crate::runner::fuzz::Job;
+use crate::runner::fuzz::shared::{Shared, ThreadState};
+use crate::runner::worker::{Worker, locked};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use whitewater_sim::chance::mix;
+use whitewater_sim::plan::Plan;
+use whitewater_sim::replica::Unsupported;
+use whitewater_sim::run::Settings;
+use whitewater_sim::trace::Keep;
+use whitewater_sim::verdict::{Outcome, Verdict};
+
+/// One run in this many is done twice.
+const REPEATED: u64 = 100;
+
+/// Keeps the draw that selects these runs apart from all other draws.
+const SAMPLE: u64 = 0x7361_6d70_6c65;
+
+/// Runs seeds until none is left or the campaign is stopped.
+pub(super) fn work(number: usize, shared: &Shared) {
+    let state = &shared.threads[number];
+    let worker = Worker::new(shared.how.settings, Arc::clone(&state.pulse), &shared.stopped);
+    let mut thread = Thread { shared, state, worker };
+    // These count as done, so they are not interrupted when the campaign is stopped.
+    let known = || locked(&shared.known).pop();
+    while let Some((job, group)) = known() {
+        thread.catch_again(job, group);
+    }
+    let mut begun = 0;
+    while let Some((job, seed)) = thread.worker.next(|| locked(&shared.turns).take()) {
+        begun += 1;
+        *locked(&state.post) = Some((begun, job, seed));
+        shared.records.begins(number, &shared.jobs[job], seed);
+        thread.run(job, seed);
+        *locked(&state.post) = None;
+    }
+}
+
+struct Thread<'a> {
+    shared: &'a Shared,
+    state: &'a ThreadState,
+    worker: Worker<'a>,
+}
+
+impl Thread<'_> {
+    fn run(&mut self, job: usize, seed: u64) {
+        let (shared, state) = (self.shared, self.state);
+        let batch = shared.jobs[job].batch();
+        let twice = is_repeated(&batch, seed);
+        let (verdict, mut difference) = match self.worker.run(&batch, seed, twice) {
+            Ok(result) => result,
+            Err(Unsupported(why)) => {
+                locked(&shared.skipped)[job] += 1;
+                return locked(&state.summaries)[job].refuse(why);
+            }
+        };
+        if self.worker.is_left() {
+            return;
+        }
+        let outcome = verdict.outcome();
+        let is_caught = match outcome {
+            Outcome::Violated => true,
+            // A replay has a higher event limit than a campaign, so it would not end at the same step.
+            Outcome::Unmet if verdict.events >= shared.how.settings.max_events => false,
+            Outcome::Unmet => !self.counts(job, &verdict),
+            Outcome::Held => false,
+        };
+        if is_caught {
+            let again = self.catch(job, &batch, &verdict);
+            difference = difference.or(again);
+        }
+        state.done.fetch_add(1, Ordering::Relaxed);
+        state.time.fetch_add(verdict.time, Ordering::Relaxed);
+        state.unmet.fetch_add(u64::from(outcome == Outcome::Unmet), Ordering::Relaxed);
+        let summary = &mut locked(&state.summaries)[job];
+        summary.add(verdict);
+        summary.orders.merge(&self.worker.orders);
+        summary.repeated += u64::from(twice);
+        difference.into_iter().for_each(|difference| summary.add_difference(difference));
+        if outcome != Outcome::Held || difference.is_some() {
+            summary.add_failing(seed, shared.how.named);
+        }
+    }
+
+    /// Counts a stall or an unmet expectation if a smaller run of its group is known. These are grouped without a
+    /// trace, so the run need not be repeated. Returns true if the run was counted.
+    fn counts(&self, job: usize, verdict: &Verdict) -> bool {
+        let Some(group) = Group::of(&self.shared.jobs[job].file, verdict) else { return false };
+        let mut groups = locked(&self.shared.groups);
+        let is_known = groups[job].place(&group) == Place::Counted;
+        if is_known {
+            self.shared.records.failed(&group);
+            groups[job].add(group);
+        }
+        is_known
+    }
+
+    /// Runs a failing run again to the end of its plan, with its full trace, and adds it to its group. Returns the
+    /// difference if the second run differs.
+    fn catch(&self, job: usize, batch: &Batch<'_>, verdict: &Verdict) -> Option<Difference> {
+        let (plan, again) = self.film(batch, verdict.seed, verdict.outcome() == Outcome::Violated)?;
+        self.keep(job, batch, &plan, &again);
+        let digests = (verdict.digest, again.digest);
+        let differs = digests.0 != digests.1 && !self.shared.how.settings.stop_early;
+        differs.then_some(Difference { seed: verdict.seed, step: None, digests })
+    }
+
+    /// Runs a seed to the end of its plan. Only the trail of a violation needs the trace.
+    fn film(&self, batch: &Batch<'_>, seed: u64, traced: bool) -> Option<(Plan, Verdict)> {
+        let keep = if traced { Keep::All } else { Keep::Nothing };
+        let settings = Settings { keep, ladder: true, stop_early: false, ..self.shared.how.settings };
+        let plan = batch.plan(seed);
+        let verdict = self.worker.new_runner(batch).run(plan.clone(), &settings).ok()?;
+        (!self.worker.is_left()).then_some((plan, verdict))
+    }
+
+    /// Adds a group that an earlier process found, and writes its capsule again.
+    fn catch_again(&self, job: usize, group: Group) {
+        let batch = self.shared.jobs[job].batch();
+        let filmed = self.film(&batch, group.seed, !group.is_unmet_expectation());
+        let is_same = |found: Group| (found.property, found.step) == (group.property, group.step);
+        let caught = filmed.filter(|(_, verdict)| Group::of(&group.scenario, verdict).is_some_and(is_same));
+        if let Some((plan, verdict)) = &caught {
+            self.keep(job, &batch, plan, verdict);
+        }
+        let runs = group.runs.saturating_sub(caught.is_some().into());
+        locked(&self.shared.groups)[job].add(Group { runs, ..group });
+    }
+
+    /// Adds a run to its group, and writes its capsule if it is the smallest of the group.
+    fn keep(&self, job: usize, batch: &Batch<'_>, plan: &Plan, verdict: &Verdict) {
+        let Some(finding) = failure(verdict) else { return };
+        let Job { scenario, file, schema, .. } = &self.shared.jobs[job];
+        let Some(mut group) = Group::of(file, verdict) else { return };
+        let name = group.file_name(scenario.name());
+        let mut groups = locked(&self.shared.groups);
+        if groups[job].place(&group) == Place::Smallest {
+            let text = capsule(batch, plan, verdict, &finding, schema.as_deref());
+            match self.shared.records.capsule(&name, &text) {
+                Ok(place) => group.capsule = Some(place),
+                Err(error) => _ = locked(&self.shared.trouble).get_or_insert_with(|| error.to_string()),
+            }
+        }
+        self.shared.records.failed(&group);
+        groups[job].add(group);
+    }
+}
+
+impl Drop for Thread<'_> {
+    fn drop(&mut self) {
+        self.shared.thread_ends();
+    }
+}
+
+/// Returns true if this run is done twice: the first run of each scenario, and one in a hundred others, selected by
+/// seed.
+fn is_repeated(batch: &Batch<'_>, seed: u64) -> bool {
+    seed == batch.seeds.first() || mix(seed, SAMPLE).is_multiple_of(REPEATED)
+}

@@ -1,0 +1,8 @@
+//! Runs many seeds on many threads and adds up their results.
+
+pub mod determinism;
+pub mod fuzz;
+pub mod run;
+pub mod summary;
+pub mod test_api;
+pub(crate) mod worker;

@@ -1,0 +1,328 @@
+//! Explains how a node became leader (§5.2): which nodes voted for it, whether they were a majority, and whether each
+//! of them could vote for it (§5.4.1). A node votes once in a term, even if it restarts.
+
+use crate::recording::Moment;
+use crate::recording::tape::left;
+use crate::why::format::{end, list, members, nodes, occasion, share};
+use crate::why::slice::{Claim, Slice};
+use std::collections::BTreeMap;
+use whitewater_check::observe::{Kind, Role};
+use whitewater_check::types::{Index, NodeId, Term};
+use whitewater_sim::trace::{Record, What};
+
+/// For each node and term, the candidates that it voted for, each with the position in the trace where the vote was
+/// sent.
+pub(super) type Votes = BTreeMap<(NodeId, Term), Vec<(NodeId, usize)>>;
+
+/// The replies that a candidate received before it became leader.
+#[derive(Debug, Default)]
+struct Ballot {
+    /// The nodes that granted their vote in this term, with the position of the first such reply.
+    granted: Vec<(NodeId, usize)>,
+    /// All other replies, as text.
+    odd: Vec<String>,
+}
+
+impl Slice<'_> {
+    pub(super) fn led(&mut self, node: NodeId, term: Term) {
+        let leads = |frame: &crate::recording::reel::Frame| frame.role == Role::Leader && frame.term == term;
+        let Some(moment) = self.film.reel(node).first(0, leads) else { return };
+        let ballot = self.ballot(node, term, moment);
+        let voters = ballot.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
+        let told = self.tells_votes(moment);
+        let without = self.without(node, moment);
+        let members = self.members(node, moment, voters);
+        if (told || self.at_once(node, term, moment)) && !members.has_quorum(voters) {
+            let odd = if ballot.odd.is_empty() {
+                String::new()
+            } else {
+                format!("; it also got {}", list(&ballot.odd))
+            };
+            let text = format!(
+                "{node} takes the lead of term {term} with the vote of {} only, {}{odd}{without}",
+                nodes(voters),
+                share(members, voters)
+            );
+            self.accuse(node, moment, "§5.2", text);
+        } else {
+            let votes = if told { format!(" with the votes of {}", nodes(voters)) } else { String::new() };
+            let text = format!(
+                "{node} is elected leader of term {term}{votes}{}{without}",
+                self.compared(node, moment, &ballot)
+            );
+            self.tell(120, node, moment, if without.is_empty() { "§5.2" } else { "§5.4.1" }, text);
+        }
+        for (voter, place) in ballot.granted {
+            self.weigh_logs(node, voter, term, place);
+            self.ask(Claim::Voted(voter, term));
+        }
+        self.ask(Claim::Voted(node, term));
+        self.ask_for_last(node, term, moment);
+    }
+
+    /// The replies since the node became a candidate for the last time, or since its term began.
+    fn ballot(&self, node: NodeId, term: Term, moment: Moment) -> Ballot {
+        let asks = |frame: &crate::recording::reel::Frame| frame.up && frame.term == term;
+        let since = self.film.reel(node).since(moment, asks).unwrap_or(moment);
+        let from = self.film.noted(since.saturating_sub(1));
+        let mut ballot = Ballot::default();
+        for (place, record) in self.records(from, self.film.noted(moment)) {
+            if record.node != node || record.what != What::Received(Kind::RequestVoteReply) {
+                continue;
+            }
+            let (peer, of) = (record.peer, Term::from(record.term));
+            let again = ballot.granted.iter().any(|(voter, _)| *voter == peer);
+            match (record.granted() == Some(true), of == term) {
+                (true, true) if again => ballot.odd.push(format!("{peer}'s vote a second time")),
+                (true, true) => ballot.granted.push((peer, place)),
+                (true, false) => ballot.odd.push(format!("{peer}'s vote of term {of}")),
+                (false, _) => ballot.odd.push(format!("{peer}'s refusal")),
+            }
+        }
+        ballot
+    }
+
+    /// Returns true if any granted vote is in the trace up to this moment. Some systems do not report votes.
+    fn tells_votes(&self, moment: Moment) -> bool {
+        let granted = |record: &Record| record.what == What::Received(Kind::RequestVoteReply);
+        self.film.nodes() == 1 || self.records(0, self.film.noted(moment)).any(|(_, record)| granted(record))
+    }
+
+    /// Returns true if a node became leader in the same step in which its term began. It cannot have received any vote
+    /// then.
+    fn at_once(&self, node: NodeId, term: Term, moment: Moment) -> bool {
+        let timeout =
+            self.film.event(node, moment).is_some_and(|(_, event)| event.what == What::ElectionTimeout);
+        timeout && self.film.frame(node, moment.saturating_sub(1)).term < term
+    }
+
+    /// Text that says that a new leader lacks the contested entry.
+    fn without(&self, node: NodeId, moment: Moment) -> String {
+        let Some((index, entry)) = self.contested.filter(|_| self.was_committed(moment)) else {
+            return String::new();
+        };
+        match self.film.entry(node, index, moment) {
+            Some(held) if held == entry => String::new(),
+            Some(held) if held.term == entry.term => {
+                format!("; it holds another [{index}] than the committed one")
+            }
+            Some(held) => {
+                format!(
+                    "; it holds [{index}] of term {} where that of term {} is committed",
+                    held.term, entry.term
+                )
+            }
+            None => format!("; it does not hold [{index}], which is committed"),
+        }
+    }
+
+    /// Returns true if any node had the contested entry committed before this moment.
+    fn was_committed(&self, moment: Moment) -> bool {
+        let Some((index, entry)) = self.contested else { return false };
+        let held = |node: NodeId| {
+            let frames = self.film.reel(node).frames.iter().take_while(|(from, _)| *from < moment);
+            let mut far = frames.filter(|(_, frame)| frame.commit_index >= index);
+            far.any(|(from, _)| self.film.entry(node, index, *from) == Some(entry))
+        };
+        self.all().any(held)
+    }
+
+    /// Text that compares the last entry of the winner with those of its voters.
+    fn compared(&self, node: NodeId, moment: Moment, ballot: &Ballot) -> String {
+        let of = |(voter, place): &(NodeId, usize)| {
+            Some((*voter, self.film.last(*voter, self.sent_at(*place)?.1)))
+        };
+        let ends: Vec<_> = ballot.granted.iter().filter_map(of).collect();
+        if ends.is_empty() || self.contested.is_none() {
+            return String::new();
+        }
+        let asked = self.asked_at(node, moment).unwrap_or(moment);
+        let own = (node, self.film.last(node, asked));
+        let last = |(node, last): (NodeId, (u64, Term))| match last.0 {
+            0 => format!("of {node} nothing"),
+            _ => format!("of {node} {}", end(last)),
+        };
+        format!(": last entries are {}", list([own].into_iter().chain(ends).map(last)))
+    }
+
+    /// The moment at which a leader had sent its requests for votes.
+    fn asked_at(&self, node: NodeId, moment: Moment) -> Option<Moment> {
+        let term = self.film.frame(node, moment).term;
+        let asks = |record: &Record| {
+            let kind = left(record.what).map(|(kind, _)| kind);
+            record.node == node && kind == Some(Kind::RequestVote) && Term::from(record.term) == term
+        };
+        let (_, record) = self.records(0, self.film.noted(moment)).find(|(_, record)| asks(record))?;
+        Some(self.film.end_of(record.step, node))
+    }
+
+    /// A node may only vote for a candidate whose log is at least as up-to-date as its own (§5.4.1). Of the logs before
+    /// and after the step, this uses the ones that favour the voter.
+    fn weigh_logs(&mut self, node: NodeId, voter: NodeId, term: Term, reply: usize) {
+        let same = |record: &Record| {
+            let kind = left(record.what).map(|(kind, _)| kind);
+            (record.node, record.peer, kind) == (voter, node, Some(Kind::RequestVoteReply))
+                && (Term::from(record.term), record.granted()) == (term, Some(true))
+        };
+        // The node may have sent the same vote more than once.
+        let Some((_, first)) = self.records(0, reply).find(|(_, record)| same(record)) else { return };
+        let granted = self.film.end_of(first.step, voter);
+        let Some((asked, _)) = self.film.event(voter, granted) else { return };
+        let Some((candidate, sent)) = self.sent_at(asked).filter(|(from, _)| *from == node) else { return };
+        let (own_term, own) = self.around(voter, granted).into_iter().min().unwrap_or_default();
+        let (last_term, index) = self.around(candidate, sent).into_iter().max().unwrap_or_default();
+        if (own_term, own) > (last_term, index) {
+            let how = if own_term > last_term { "newer" } else { "longer" };
+            let covered = self.film.frame(voter, granted).covered;
+            let with = if covered > 0 && covered == own { "with a snapshot up to" } else { "at" };
+            let text = format!(
+                "{voter} votes for {node} in term {term}, although its own log is {how}: it ends {with} {}, {node}'s at {}",
+                end((own, own_term)),
+                end((index, last_term))
+            );
+            self.accuse(voter, granted, "§5.4.1", text);
+        }
+    }
+
+    /// The term and index of a node's last entry, before and after the step that ended at this moment.
+    pub(super) fn around(&self, node: NodeId, moment: Moment) -> [(Term, Index); 2] {
+        [moment.saturating_sub(1), moment].map(|moment| {
+            let (index, term) = self.film.last(node, moment);
+            (term, index)
+        })
+    }
+
+    /// Explains the last entry of a leader, if it made the leader's log more up-to-date, or an entry that it holds in
+    /// place of the contested one.
+    fn ask_for_last(&mut self, node: NodeId, term: Term, moment: Moment) {
+        let Some((index, entry)) = self.contested else { return };
+        let held = self.film.entry(node, index, moment);
+        let asked = self.asked_at(node, moment).unwrap_or(moment);
+        let (last, last_term) = self.film.last(node, asked);
+        if held != Some(entry) && last_term > entry.term && last != index {
+            self.ask(Claim::Holds(node, last, asked));
+        }
+        if held.is_some_and(|held| held != entry && held.term < term) {
+            self.ask(Claim::Holds(node, index, moment));
+        } else if held.is_none() {
+            self.ask(Claim::Lost(node, index, 0));
+        }
+    }
+
+    pub(super) fn voted(&mut self, voter: NodeId, term: Term) {
+        let votes = self.votes(voter, term);
+        let Some((first, rest)) = votes.split_first() else { return };
+        let mut before = *first;
+        for vote in rest.iter().copied() {
+            let (candidate, place) = vote;
+            let text = match before.0 == voter {
+                true => format!("{voter} asks for votes in term {term}, and has given its own to itself"),
+                false => format!("{voter} votes for {} in term {term}", before.0),
+            };
+            self.tell_of(115, before.1, "§5.2", text);
+            let text = format!(
+                "{voter} votes for {candidate} in term {term}, although it has voted for {} in that term",
+                before.0
+            );
+            // If a node forgot its vote, the mistake is where it forgot, not where it voted again.
+            match self.forgot(voter, term, before, place) {
+                true => self.tell_of(116, place, "§5.2", text),
+                false => self.accuse_at(place, "§5.2", text),
+            }
+            before = vote;
+        }
+    }
+
+    /// The candidates that a node voted for in a term, each with the position where the vote was sent. A vote for a
+    /// node that already leads has no effect and does not count.
+    pub(super) fn votes(&self, voter: NodeId, term: Term) -> Vec<(NodeId, usize)> {
+        let mut votes = self.grants(|of| of == (voter, term)).remove(&(voter, term)).unwrap_or_default();
+        votes.retain(|(candidate, place)| {
+            let frame = self.film.frame(*candidate, self.film.before(*place));
+            frame.role != Role::Leader || frame.term != term
+        });
+        votes
+    }
+
+    /// All votes of the wanted nodes and terms.
+    pub(super) fn grants(&self, wanted: impl Fn((NodeId, Term)) -> bool) -> Votes {
+        let mut all = Votes::new();
+        for (place, record) in self.records(0, usize::MAX) {
+            let (voter, term) = (record.node, Term::from(record.term));
+            if !wanted((voter, term)) {
+                continue;
+            }
+            let candidate = match left(record.what) {
+                Some((Kind::RequestVote, _)) => voter,
+                Some((Kind::RequestVoteReply, _)) if record.granted() == Some(true) => record.peer,
+                _ => continue,
+            };
+            let votes = all.entry((voter, term)).or_default();
+            if votes.iter().all(|(other, _)| *other != candidate) {
+                votes.push((candidate, place));
+            }
+        }
+        all
+    }
+
+    /// Returns true if a node had lost its vote before this position of the trace, and explains how: it overwrote the
+    /// vote with none, its term fell, or it crashed before the vote was stored.
+    fn forgot(&mut self, voter: NodeId, term: Term, vote: (NodeId, usize), second: usize) -> bool {
+        let (candidate, first) = vote;
+        let (from, to) = (self.film.before(first), self.film.after(second));
+        if self.takes_back(voter, term, from, to) || self.falls(voter, from, to) {
+            return true;
+        }
+        let crash = self
+            .records(first, second)
+            .find(|(_, record)| record.node == voter && record.what == What::Crashed);
+        let Some((crash, _)) = crash else { return false };
+        let start = self
+            .records(crash, second)
+            .find(|(_, record)| record.node == voter && record.what == What::Started);
+        let held = self.film.frame(voter, self.film.after(start.map_or(crash, |(place, _)| place)));
+        if held.stored_term == term && held.stored_vote == Some(candidate) || held.stored_term > term {
+            return false;
+        }
+        let holds = held.stored_vote.map_or("no vote".to_owned(), |vote| format!("a vote for {vote}"));
+        let text =
+            format!("{voter} crashes after its vote; its disk holds term {} and {holds}", held.stored_term);
+        self.tell_of(114, crash, "figure 2", text);
+        if !self.goes_on_after_failure(voter, first) {
+            let whom = if candidate == voter { "itself".to_owned() } else { candidate.to_string() };
+            let text = format!("{voter} votes for {whom} in term {term} before its disk holds that vote");
+            self.accuse_at(first, "figure 2", text);
+        }
+        true
+    }
+
+    /// Returns true if a node replaced its stored vote by none within the same term.
+    fn takes_back(&mut self, voter: NodeId, term: Term, from: Moment, to: Moment) -> bool {
+        let film = self.film;
+        let frames = film.reel(voter).frames.iter().filter(|(moment, _)| (from..=to).contains(moment));
+        let mut before = film.frame(voter, from);
+        for (moment, frame) in frames {
+            let same = (before.stored_term, frame.stored_term) == (term, term);
+            if let Some(vote) = before.stored_vote.filter(|_| same && frame.stored_vote.is_none()) {
+                let event = film.event(voter, *moment);
+                let at = event.map_or_else(String::new, |(_, record)| occasion(record));
+                let text =
+                    format!("{voter} forgets its vote for {vote}{at}, although it is still in term {term}");
+                self.accuse(voter, *moment, "§5.2", text);
+                return true;
+            }
+            before = *frame;
+        }
+        false
+    }
+
+    /// The nodes that are up and lead at a moment, with their terms.
+    pub(super) fn leaders(&self, moment: Moment) -> Vec<(NodeId, Term)> {
+        let all = members((1 << self.film.nodes()) - 1);
+        let frames = all.map(|node| (node, self.film.frame(node, moment)));
+        frames
+            .filter(|(_, frame)| frame.up && frame.role == Role::Leader)
+            .map(|(node, frame)| (node, frame.term))
+            .collect()
+    }
+}

@@ -1,0 +1,417 @@
+//! Chooses the first claims to explain. They follow from the evidence of the finding, which contradicts itself.
+
+use crate::recording::Moment;
+use crate::why::Line;
+use crate::why::slice::{Claim, Slice, Told};
+use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
+use whitewater_check::statement::{Effect, Evidence, Statement};
+use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
+use whitewater_sim::trace::{Record, What};
+use whitewater_sim::verdict::{Outcome, Settling};
+
+impl Slice<'_> {
+    /// Starts with the first finding. Without a finding, starts with what keeps the cluster from making progress. If
+    /// the cluster does make progress, there is nothing to explain, even if an expectation was not met.
+    pub(super) fn begin(&mut self) {
+        if self.film.moments().is_empty() {
+            return;
+        }
+        let verdict = self.verdict;
+        match verdict.found().next() {
+            Some(finding) => self.begin_with(finding),
+            None if verdict.stalled.is_some() => self.stalled(),
+            None if verdict.outcome() == Outcome::Unmet && verdict.settling != Settling::Settled => {
+                self.stalled();
+            }
+            None => {}
+        }
+    }
+
+    /// Runs after all claims are explained. Adds early findings that no line mentions. If there are fewer than two
+    /// lines then, adds the steps that led to the finding.
+    pub(super) fn supplement(&mut self) {
+        if self.film.moments().is_empty() {
+            return;
+        }
+        let verdict = self.verdict;
+        let first = verdict.found().next();
+        let until = first.map_or(u64::MAX, |finding| finding.at.time);
+        for early in verdict.early.iter().map(|early| &early.finding).filter(|early| early.at.time <= until) {
+            self.found(early, first == Some(early));
+        }
+        if let Some(first) = first.filter(|_| self.told.len() < 2) {
+            self.what_it_was_doing(first);
+        }
+    }
+
+    /// Adds a line for an early finding, unless another line already says what was wrong with the step.
+    fn found(&mut self, finding: &Finding, first: bool) {
+        let evidence = self.film.evidence(finding.property);
+        // A leader that leads on after its removal makes its mistake when it learns of it.
+        let at = match evidence {
+            [knew, Evidence { says: Statement::Leads { .. }, .. }]
+                if finding.property == Property::OnlyVotersLead =>
+            {
+                knew.at
+            }
+            _ => finding.at,
+        };
+        let (step, node) = (at.step, at.node);
+        let there = |told: &Told| (told.line.at.step, told.line.at.node) == (step, node);
+        let said = self.told.iter().any(|told| told.line.broken && there(told));
+        let broken = self.told.iter().any(|told| told.line.broken);
+        if said || !first && broken && !self.told.iter().any(there) {
+            return;
+        }
+        // No commit index goes back because of others. Only the leader itself is responsible for its `next_index` and `match_index` and for its promise to step down,
+        // only the node that is asked for a pre-vote for what it changes, and each node for the members that it uses or
+        // changes. Any other fact may be the result of what other nodes did.
+        let own = |one: &Evidence| {
+            use Statement::{Changed, ChangedMembers, HandsOver, KnewMembers};
+            use Statement::{LeadsUnheard, MatchIndex, NextIndex, ReturnsToMembers, UsesMembers};
+            use Statement::{PreVotedSoon, PreVotedWithLog, StandsForOldLeader, VotedSoon};
+            matches!(
+                one.says,
+                NextIndex { .. }
+                    | MatchIndex { .. }
+                    | Changed(_)
+                    | LeadsUnheard { .. }
+                    | HandsOver { .. }
+                    | StandsForOldLeader { .. }
+                    | PreVotedSoon { .. }
+                    | PreVotedWithLog { .. }
+                    | VotedSoon { .. }
+                    | ChangedMembers { .. }
+                    | KnewMembers { .. }
+                    | UsesMembers { .. }
+                    | ReturnsToMembers { .. }
+            )
+        };
+        let goes_back = matches!(
+            evidence,
+            [
+                Evidence { says: Statement::CommitIndex { .. }, .. },
+                Evidence { says: Statement::CommitIndex { .. }, .. }
+            ]
+        );
+        let broken = goes_back || evidence.iter().any(own);
+        // The last fact is about this step. The others may have a line already.
+        let is_news = |text: &str| !self.told.iter().any(|told| told.line.text == text);
+        let texts = finding.facts.iter().map(|fact| fact.text.as_str()).enumerate();
+        let texts = texts.filter(|(place, text)| place + 1 == finding.facts.len() || is_news(text));
+        let texts: Vec<&str> = texts.map(|(_, text)| text).collect();
+        let place = self.film.noted(self.film.end_of(step, node)).saturating_sub(1);
+        let line = Line { at, text: texts.join("; "), section: finding.property.section().into(), broken };
+        self.add(if first { 240 } else { 150 }, place, line);
+    }
+
+    fn begin_with(&mut self, finding: &Finding) {
+        let evidence = self.film.evidence(finding.property);
+        match finding.property {
+            Property::LeaderCompleteness => self.incomplete(evidence),
+            Property::StateMachineSafety => self.parted(evidence),
+            Property::LogMatching => self.mismatched(evidence),
+            Property::AcknowledgedMeansKept | Property::CommitDurability => {
+                self.not_durable(finding, evidence)
+            }
+            Property::Linearizability | Property::LogOrder => self.contradicting_answers(evidence),
+            Property::ExactlyOnce => self.again(evidence),
+            Property::OneVoteATerm | Property::PersistBeforeSend | Property::TermsGoUp => {
+                self.promised(finding, evidence)
+            }
+            Property::Monotonicity => {
+                self.commit_falls(finding.at.node, self.film.end_of(finding.at.step, finding.at.node))
+            }
+            Property::ElectionSafety
+            | Property::ElectedByAQuorum
+            | Property::LeaderAppendOnly
+            | Property::CommittedByTheRule => evidence.iter().for_each(|one| self.follow(one)),
+            Property::FreshReads => {
+                self.contradicting_answers(evidence);
+                evidence.iter().for_each(|one| self.follow(one));
+            }
+            Property::PreVoteChangesNothing
+            | Property::PreVoteByTheRule
+            | Property::TransferByTheRule
+            | Property::StaysWithLeader
+            | Property::OneChangeAtATime
+            | Property::ChangeAfterOwnCommit
+            | Property::OnlyVotersLead
+            | Property::MembersFromLog => {
+                self.steps_to(finding.at.step);
+            }
+            Property::StepsDownInTime => self.unheard(evidence),
+            Property::Progress => self.stalled(),
+            Property::Panicked | Property::Audit => self.what_it_was_doing(finding),
+        }
+    }
+
+    /// Explains a statement that is a claim by itself.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements are claims")]
+    fn follow(&mut self, one: &Evidence) {
+        let (node, moment) = (one.at.node, self.moment(one));
+        match one.says {
+            Statement::Leads { term }
+            | Statement::GrantedBy { term, .. }
+            | Statement::NeedsVotes { term, .. } => self.ask(Claim::Led(node, term)),
+            Statement::ChangedOwnLog { from } => {
+                self.ask(Claim::Lost(node, from, moment.saturating_sub(1)));
+            }
+            Statement::LeaderCommitted { index, .. } | Statement::CommittedBefore { index, .. } => {
+                self.ask(Claim::Committed(node, index, moment))
+            }
+            Statement::WritesSnapshot { index } => self.ask(Claim::Wrote(node, index, moment)),
+            Statement::RestoresSnapshot { index } => self.ask(Claim::Restored(node, index, moment)),
+            _ => {}
+        }
+    }
+
+    /// The moment at which a statement was true.
+    fn moment(&self, one: &Evidence) -> Moment {
+        self.film.end_of(one.at.step, one.at.node)
+    }
+
+    /// Makes the entry of a node at an index the contested entry: the one that this explanation is about.
+    fn contest(&mut self, node: NodeId, index: Index, moment: Moment) -> Option<(Index, Entry)> {
+        let held = self.film.entry(node, index, moment)?;
+        self.contested = Some((index, held));
+        self.contested
+    }
+
+    /// A leader lacks an entry that another node had committed.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "this finding only has these two statements")]
+    fn incomplete(&mut self, evidence: &[Evidence]) {
+        let mut leader = None;
+        for one in evidence {
+            let (node, moment) = (one.at.node, self.moment(one));
+            match one.says {
+                Statement::CommittedIn { index, .. } => {
+                    self.contest(node, index, moment);
+                    self.ask(Claim::Committed(node, index, moment));
+                }
+                Statement::LeadsWithout { term, .. } => leader = Some((node, term, moment)),
+                _ => {}
+            }
+        }
+        if let Some((node, term, moment)) = leader {
+            self.ask(Claim::Led(node, term));
+            self.also_lost(node, moment);
+        }
+    }
+
+    /// If a node does not hold the contested entry, explains how it lost the entry.
+    fn also_lost(&mut self, node: NodeId, until: Moment) {
+        let Some((index, held)) = self.contested else { return };
+        let held = Some(held);
+        if self.film.entry(node, index, until) != held || self.film.stored(node, index, until) != held {
+            self.ask(Claim::Lost(node, index, 0));
+        }
+    }
+
+    /// A leader led on although it heard no majority. The line about the step that shows it comes from `supplement`.
+    fn unheard(&mut self, evidence: &[Evidence]) {
+        let Some(last) = evidence.first() else { return };
+        self.tell(118, last.at.node, self.moment(last), "thesis §6.2", last.to_string());
+    }
+
+    /// Two nodes applied different commands, or a snapshot contains a wrong state.
+    fn parted(&mut self, evidence: &[Evidence]) {
+        evidence.iter().for_each(|one| self.follow(one));
+        let applied = evidence.iter().filter_map(|one| {
+            let Statement::Applied { index, .. } = one.says else { return None };
+            Some((one.at.node, index, self.moment(one)))
+        });
+        let applied: Vec<(NodeId, Index, Moment)> = applied.collect();
+        self.changed_again(evidence);
+        let held = |(node, index, moment): (NodeId, Index, Moment)| self.film.entry(node, index, moment);
+        let entries: Vec<Option<Entry>> = applied.iter().copied().map(held).collect();
+        let differ = entries.first() != entries.last();
+        if let ([Some(_), Some(_)], true) = (&entries[..], differ) {
+            let (node, index, moment) = applied[0];
+            self.contest(node, index, moment);
+        }
+        applied.iter().for_each(|(node, index, moment)| self.ask(Claim::Applied(*node, *index, *moment)));
+        if let ([a, b], true) = (&applied[..], differ) {
+            for (node, index, moment) in [a, b] {
+                self.ask(Claim::Committed(*node, *index, *moment));
+            }
+            self.ask(Claim::Lost(b.0, b.1, 0));
+        }
+    }
+
+    /// Two nodes applied the same command, but only one of them treated it as new, so its state changed a second time.
+    fn changed_again(&mut self, evidence: &[Evidence]) {
+        let by = |one: &Evidence, is: fn(Effect) -> bool| {
+            let Statement::Applied { index, command: Some(command), then } = one.says else { return None };
+            is(then).then_some((one.at.node, index, command))
+        };
+        let changed = evidence.iter().find_map(|one| by(one, |then| matches!(then, Effect::State(_))));
+        let knew = evidence.iter().any(|one| by(one, |then| matches!(then, Effect::SameState(_))).is_some());
+        let Some((node, index, command)) = changed.filter(|_| knew) else { return };
+        let first = |record: &Record| {
+            record.what == What::Applied
+                && record.event().is_about(command)
+                && record.event().log_index() < index
+        };
+        if let Some((_, record)) = self.records(0, usize::MAX).find(|(_, record)| first(record)) {
+            self.twice(command, (record.event().log_index(), record.node), (index, node), true);
+        }
+    }
+
+    /// Two logs have the same term at an index but differ before it or there.
+    fn mismatched(&mut self, evidence: &[Evidence]) {
+        let [a, b] = evidence else { return };
+        let Statement::Holds { index, .. } = a.says else { return };
+        let at = |one: &Evidence| (one.at.node, self.moment(one));
+        let (a, b) = (at(a), at(b));
+        let entry = |(node, moment), index| self.film.entry(node, index, moment);
+        let differs = |at: &Index| entry(a, *at) != entry(b, *at);
+        let same_term =
+            |at: &Index| entry(a, *at).map(|held| held.term) == entry(b, *at).map(|held| held.term);
+        let mut places = vec![index];
+        if let Some(first) = (1..index).find(differs) {
+            places.extend([(first..=index).find(same_term).unwrap_or(index), first]);
+        }
+        for index in places {
+            self.ask(Claim::Holds(b.0, index, b.1));
+            self.ask(Claim::Holds(a.0, index, a.1));
+        }
+    }
+
+    /// An entry that counts as committed is not on a majority of disks.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements name the entry")]
+    fn not_durable(&mut self, finding: &Finding, evidence: &[Evidence]) {
+        let committed = evidence.iter().find_map(|one| match one.says {
+            Statement::AnsweredAsOf { command, index } => Some((one, index, Some(command))),
+            Statement::Committed { index }
+            | Statement::CommittedDurably { index }
+            | Statement::WasCommitted { index } => Some((one, index, None)),
+            _ => None,
+        });
+        let Some((one, index, command)) = committed else { return };
+        let (node, moment) = (one.at.node, self.moment(one));
+        command.into_iter().for_each(|command| self.ask(Claim::Answered(command)));
+        if self.contest(node, index, moment).is_none() {
+            return;
+        }
+        self.ask(Claim::Committed(node, index, moment));
+        let now = self.film.end_of(finding.at.step, finding.at.node);
+        self.all().for_each(|node| self.also_lost(node, now));
+    }
+
+    fn contradicting_answers(&mut self, evidence: &[Evidence]) {
+        let history = self.verdict.history.as_ref();
+        let answered = |command: &Command| {
+            let recorded = history.and_then(|history| history.get(*command));
+            recorded.is_some_and(|recorded| recorded.answer.is_some())
+        };
+        let commands = evidence.iter().rev().filter_map(|one| one.says.command()).filter(answered);
+        commands.for_each(|command| self.ask(Claim::Answered(command)));
+    }
+
+    /// A command took effect at two indexes.
+    fn again(&mut self, evidence: &[Evidence]) {
+        let [first, last] = evidence else { return };
+        let Statement::Applied { index: from, command: Some(command), .. } = first.says else { return };
+        let Statement::Applied { index: to, then, .. } = last.says else { return };
+        let changes = matches!(then, Effect::ChangedAgain(_));
+        self.twice(command, (from, first.at.node), (to, last.at.node), changes);
+        self.ask(Claim::Holds(first.at.node, from, self.moment(first)));
+        self.ask(Claim::Holds(last.at.node, to, self.moment(last)));
+    }
+
+    /// A node went back on its term or its vote.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "among the statements of these findings, only these name a term"
+    )]
+    fn promised(&mut self, finding: &Finding, evidence: &[Evidence]) {
+        let node = finding.at.node;
+        let term = |one: &Evidence| match one.says {
+            Statement::Voted { term, .. }
+            | Statement::DiskHolds { term, .. }
+            | Statement::Sent { term, .. } => Some(term),
+            _ => None,
+        };
+        let highest: Option<Term> = evidence.iter().filter_map(term).max();
+        highest.into_iter().for_each(|term| self.ask(Claim::Voted(node, term)));
+        if finding.property == Property::PersistBeforeSend {
+            self.not_stored(finding);
+        }
+        if finding.property == Property::TermsGoUp {
+            let now = self.film.end_of(finding.at.step, node);
+            self.falls(node, 0, now);
+        }
+        self.before_crash(finding);
+    }
+
+    /// A message promises something that the disk of its sender does not hold. Either the sender believed that it was
+    /// stored, or the sender did not wait for its disk.
+    fn not_stored(&mut self, finding: &Finding) {
+        let (node, step) = (finding.at.node, finding.at.step);
+        let sent = self.film.tape().of_step(step).map(|(place, _)| place).last().unwrap_or(0);
+        if self.goes_on_after_failure(node, sent) || self.starts_ahead(node, sent) {
+            return;
+        }
+        self.entered_unstored(node, step);
+        let texts: Vec<&str> = finding.facts.iter().map(|fact| fact.text.as_str()).collect();
+        let section = finding.property.section();
+        self.accuse(node, self.film.end_of(step, node), section, texts.join("; "));
+    }
+
+    /// Reports the earlier step in which a node entered its term, if its disk does not hold that term yet.
+    fn entered_unstored(&mut self, node: NodeId, step: u32) {
+        let film = self.film;
+        let now = film.end_of(step, node);
+        let term = film.frame(node, now).term;
+        let is_same = |moment: &Moment| film.frame(node, *moment).term == term;
+        let entered = self.steps_of(node).rev().skip_while(|moment| *moment > now).take_while(is_same).last();
+        let Some(entered) = entered.filter(|entered| *entered < now) else { return };
+        let stored = film.frame(node, entered).stored_term;
+        if stored < term {
+            let text = format!("{node} enters term {term}, and its disk still holds term {stored}");
+            self.tell(130, node, entered, "figure 2", text);
+        }
+    }
+
+    /// Returns true if the process that ran at this position of the trace started with more than its disk held.
+    fn starts_ahead(&mut self, node: NodeId, place: usize) -> bool {
+        let starts = |record: &Record| record.node == node && record.what == What::Started;
+        let Some((start, record)) = self.records(0, place).rfind(|(_, record)| starts(record)) else {
+            return false;
+        };
+        let moment = self.film.end_of(record.step, node);
+        let frame = self.film.frame(node, moment);
+        let (has, stored) = (frame.last_index, record.event().log_index());
+        let text = if frame.term > frame.stored_term {
+            format!("{node} starts in term {}, and its disk holds term {}", frame.term, frame.stored_term)
+        } else if has > stored && self.film.stored(node, has, moment).is_none() {
+            format!("{node} starts with a log up to [{has}], and that on its disk ends at [{stored}]")
+        } else {
+            return false;
+        };
+        if frame.up {
+            self.accuse_at(start, "figure 2", text);
+        }
+        frame.up
+    }
+
+    /// Describes the event of the step with the finding. Used when there is nothing better to say.
+    fn what_it_was_doing(&mut self, finding: &Finding) {
+        let node = finding.at.node;
+        let moment = self.film.end_of(finding.at.step, node);
+        let holds = self.film.evidence(finding.property).iter().find_map(|one| one.says.index());
+        let anybody = |index: &Index| self.all().any(|node| self.film.entry(node, *index, moment).is_some());
+        if let Some(index) = holds.filter(anybody) {
+            let text = format!("at [{index}] there are then: {}", self.who_holds(index, moment));
+            self.tell(120, node, moment, "", text);
+        }
+        self.steps_to(finding.at.step);
+        if let Some((place, _)) = self.film.tape().of_step(finding.at.step).last()
+            && !self.goes_on_after_failure(node, place)
+        {
+            self.starts_ahead(node, place);
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Shrinks a violation to a few operations.
+//!
+//! An operation is left out by making it optional: it took effect within its interval, or not at all. That
+//! only adds linearizations, so if there is still none, the remaining operations contradict each other.
+
+use super::frontier::Budget;
+use super::{Action, Op, Text, sweep};
+use crate::linearize::Call;
+use crate::linearize::contradiction::{is_illegal, needed, until, weakened};
+
+/// One trial may use this fraction of the budget, so that a hard one does not end the shrinking.
+const TRIAL_SHARE: u64 = 8;
+
+/// The most trials for a history with arithmetic appends, and the most steps of each.
+const CALL_TRIALS: u32 = 256;
+const CALL_TRIAL_STEPS: u64 = 1 << 17;
+
+/// Shrinks a history that is not linearizable once `offender` completes, within `budget` steps in total.
+pub(super) fn shrink(initial: Text<'_>, ops: &[Op<'_>], offender: usize, budget: u64) -> Vec<usize> {
+    let mut kept = core(initial, ops, offender, budget);
+    let offender = kept.pop().expect("a history without required operations is linearizable");
+    kept.extend(source(ops, offender).filter(|source| !kept.contains(source)));
+    kept.sort_by_key(|&position| ops[position].invoked);
+    kept.push(offender);
+    kept
+}
+
+/// The operations that cannot be made optional, in completion order.
+pub(super) fn core(initial: Text<'_>, ops: &[Op<'_>], offender: usize, budget: u64) -> Vec<usize> {
+    let mut left = budget;
+    let mut suffice = |kept: &[usize]| {
+        let steps = left.min(budget / TRIAL_SHARE);
+        if steps <= ops.len() as u64 {
+            return None;
+        }
+        let mut trial = Budget::new(steps);
+        let result = sweep::offender(initial, &requiring(ops, kept), &mut trial);
+        left -= steps - trial.steps();
+        Some(matches!(result, Ok(Some(_))))
+    };
+    let end = ops[offender].deadline();
+    let mut all: Vec<usize> = (0..ops.len()).filter(|&position| ops[position].deadline() <= end).collect();
+    all.sort_by_key(|&position| ops[position].completed);
+    // The cause is usually recent, so try short suffixes first.
+    let lengths = std::iter::successors(Some(1), |length| Some(length * 4));
+    let suffixes = lengths.take_while(|&length| length < all.len()).map(|length| &all[all.len() - length..]);
+    let anchored = suffixes.clone().filter_map(|suffix| from_first_write(ops, suffix));
+    let found = anchored.chain(suffixes.map(<[usize]>::to_vec)).find(|kept| suffice(kept) == Some(true));
+    let mut kept = found.unwrap_or(all);
+    // Reads are removed first: a write explains more than a read of its value.
+    kept.sort_by_key(|&position| position == offender || ops[position].action.written().is_some());
+    let mut kept = needed(kept, suffice);
+    kept.sort_by_key(|&position| ops[position].completed);
+    kept
+}
+
+/// The first write and what follows it. Such a trial is cheap, because the earlier history cannot matter.
+fn from_first_write(ops: &[Op<'_>], positions: &[usize]) -> Option<Vec<usize>> {
+    let write = *positions.iter().find(|&&position| matches!(ops[position].action, Action::Write(_)))?;
+    let follows = |&position: &usize| position == write || ops[position].invoked > ops[write].deadline();
+    Some(positions.iter().copied().filter(follows).collect())
+}
+
+/// The history with all operations optional except `kept`.
+pub(super) fn requiring<'a>(ops: &[Op<'a>], kept: &[usize]) -> Vec<Op<'a>> {
+    let mut ops: Vec<Op<'a>> = ops.iter().map(|&op| Op { required: false, ..op }).collect();
+    kept.iter().for_each(|&position| ops[position].required = true);
+    ops
+}
+
+/// The last write of the value that the offender saw, or the first one if all of them came too late.
+fn source(ops: &[Op<'_>], offender: usize) -> Option<usize> {
+    let value = ops[offender].action.observed()?;
+    let writes =
+        (0..ops.len()).filter(|&other| other != offender && ops[other].action.written() == Some(value));
+    let in_time = writes.clone().filter(|&write| ops[write].invoked < ops[offender].deadline());
+    in_time.max_by_key(|&write| ops[write].deadline()).or(writes.min_by_key(|&write| ops[write].invoked))
+}
+
+/// The same as [`shrink`] for calls with indeterminate arithmetic appends, which the sweep cannot model.
+pub(super) fn shrink_calls(calls: &[Call], offender: usize, budget: u64) -> Vec<usize> {
+    let (end, _) = calls[offender].answered.expect("the offender completed");
+    let positions: Vec<usize> = (0..calls.len()).filter(|&position| calls[position].invoked < end).collect();
+    let (known, mut trials) = (until(calls, end), 0..CALL_TRIALS);
+    let kept = needed((0..known.len()).collect(), |kept| {
+        trials.next().map(|_| is_illegal(&weakened(&known, kept), budget.min(CALL_TRIAL_STEPS)))
+    });
+    let mut kept: Vec<usize> =
+        kept.iter().map(|&row| positions[row]).filter(|&call| call != offender).collect();
+    kept.sort_by_key(|&position| calls[position].invoked);
+    kept.push(offender);
+    kept
+}

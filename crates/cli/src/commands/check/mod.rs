@@ -1,0 +1,91 @@
+//! `check`: reports everything that is wrong with scenario files, without running them.
+
+pub(crate) mod protocol;
+
+use crate::args::choices::Format;
+use crate::args::{Check, Common};
+use crate::commands::check::protocol::conform;
+use crate::exit::Exit;
+use crate::files::error::Trouble;
+use crate::input::load::{Loaded, Read, Reading, Wanted, nothing_below};
+use crate::input::overrides::Values;
+use crate::input::systems::misfits;
+use crate::output::{Output, spare_inputs};
+use crate::say;
+use std::sync::atomic::{AtomicBool, Ordering};
+use whitewater_campaign::batch::Overrides;
+use whitewater_report::checked::{Checked, document, json_end, last_line, lines};
+use whitewater_systems::{Listed, program};
+
+/// Runs the command `check`.
+pub(crate) fn check(
+    check: &Check,
+    common: &Common,
+    command: &str,
+    systems: &[Listed],
+    stop: &AtomicBool,
+) -> Exit {
+    if let ([], Some(named)) =
+        (check.scenarios.as_slice(), systems.iter().find(|system| system.name == program::NAME))
+    {
+        return conform(check, common, named, stop);
+    }
+    let file = check.results.output.as_deref();
+    let opened = spare_inputs(file, &check.scenarios).and_then(|()| Output::open(file, common.color));
+    let mut output = match opened {
+        Ok(output) => output,
+        Err(exit) => return exit,
+    };
+    let interrupted = || stop.load(Ordering::Relaxed);
+    let values = Values::of(&[], systems).unwrap_or_default();
+    let wanted = Wanted { paths: &check.scenarios, values: Some(&values), only: &[] };
+    let mut reading = Reading::begin(wanted);
+    let files = reading.by_ref().take_while(|_| !interrupted());
+    let files: Vec<Checked> =
+        files.map(|read| told(fitting(read, command, systems), check.results.format)).collect();
+    if !common.quiet {
+        reading.note();
+    }
+    if files.is_empty() && !interrupted() {
+        say(nothing_below(wanted));
+    }
+    let wrong = files.iter().filter(|file| !file.is_good()).count();
+    let exit = Exit::of_files(files.len(), wrong, interrupted());
+    match check.results.format {
+        Format::Human => {
+            if !common.quiet {
+                output.page(&lines(&files));
+            }
+            output.page(&last_line(&files));
+        }
+        Format::Json => output.text(&document(&files, exit.code())),
+        Format::Ndjson => {
+            files.iter().for_each(|file| output.text(&file.json_line()));
+            output.text(&json_end(&files, exit.code()));
+        }
+    }
+    output.end(exit)
+}
+
+/// Checks that the systems of this command support what the scenario asks for.
+fn fitting((file, loaded): Read, program: &str, systems: &[Listed]) -> Read {
+    let loaded = loaded.and_then(|loaded| {
+        let wrong = misfits(&loaded, &Overrides::default(), program, systems);
+        if wrong.is_empty() { Ok(loaded) } else { Err(wrong) }
+    });
+    (file, loaded)
+}
+
+/// The result for a file. In the format for people, errors and warnings are printed at once.
+fn told((file, loaded): Read, format: Format) -> Checked {
+    let warnings = |loaded: &Loaded| loaded.warnings().collect::<Vec<Trouble>>();
+    let troubles = loaded.as_ref().map_or_else(Clone::clone, warnings);
+    if format == Format::Human {
+        troubles.iter().for_each(say);
+    }
+    let remarks = troubles.into_iter().map(|trouble| trouble.remark).collect();
+    match loaded {
+        Ok(loaded) => Checked::good(&file, &loaded.name, &loaded.scenario, remarks),
+        Err(_) => Checked::wrong(&file, remarks),
+    }
+}

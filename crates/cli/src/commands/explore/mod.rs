@@ -1,0 +1,209 @@
+//! `explore`: tries every schedule of a small cluster up to a bound.
+//!
+//! The first search counts only events that change a node, because that has the fewest states. If it finds a
+//! violation, a second one counts every event, and so finds the shortest schedule.
+
+mod checkpoint;
+mod counterexample;
+
+use crate::args::choices::Format;
+use crate::args::{Common, Explore};
+use crate::commands::explore::checkpoint::Checkpoint;
+use crate::commands::explore::counterexample::{explained, keep};
+use crate::exit::Exit;
+use crate::input::load::{Loaded, load_file, parse};
+use crate::input::overrides::Values;
+use crate::input::single_run;
+use crate::input::systems::told;
+use crate::output::campaign::env;
+use crate::output::progress::{Display, Form};
+use crate::output::report_folder::Folder;
+use crate::output::{Output, verdict_on};
+use crate::say;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use whitewater_campaign::batch::Batch;
+use whitewater_campaign::explore::{End, Explored, Limits, Outcome, Saved, Search, explore_with, left};
+use whitewater_report::explored::{Report, Shown};
+use whitewater_report::words::grouped;
+use whitewater_sim::explore::{Bounds, Grain};
+use whitewater_sim::replica::Unsupported;
+use whitewater_sim::scenario::set::Setting;
+use whitewater_systems::Listed;
+
+/// The cluster that is explored if no scenario is named.
+const CLUSTER: &str =
+    r#"{ "version": 1, "name": "explored", "about": "A small cluster.", "nodes": 3, "run_for": "1s" }"#;
+
+/// How many states are visited in search of the shortest schedule.
+const MOST: u64 = 20_000_000;
+
+/// Runs the command `explore`.
+pub(crate) fn explore(
+    explore: &Explore,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+    stop: &AtomicBool,
+) -> Exit {
+    try_explore(explore, common, program, systems, stop).unwrap_or_else(|exit| exit)
+}
+
+fn try_explore(
+    explore: &Explore,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+    stop: &AtomicBool,
+) -> Result<Exit, Exit> {
+    let began = Instant::now();
+    let loaded = cluster(explore, systems)?;
+    let overrides = explore.changes.overrides();
+    let batch = single_run::batch(&loaded, single_run::seed(&loaded, None), &overrides, program, systems)?;
+    let mut output = Output::open(explore.results.output.as_deref(), common.color)?;
+    let place = explore.folder.report_dir.display().to_string();
+    let folder = Folder::open(&explore.folder.report_dir).map_err(|error| verdict_on(&place, &error))?;
+    let search = search(explore, &batch);
+    let command = common.program.as_deref();
+    let opened = explore.save.as_deref().map(|file| Checkpoint::open(file, &search, command)).transpose()?;
+    let (checkpoint, from) = opened.unzip();
+    let refuse = |refusal| single_run::refuse(&loaded, &told(refusal, &batch, program));
+    // Verifying a checkpoint does not count towards `--for`, or a short limit would allow no progress.
+    let session = Session { explore, common, stop, began: Instant::now() };
+    let (outcome, resumed) = session.resume(&search, from.flatten(), checkpoint.as_ref()).map_err(refuse)?;
+    let saved = checkpoint.map_or(Ok(()), |checkpoint| checkpoint.finish(outcome.rest.as_ref()));
+    let (grain, outcome) = session.shorten(&search, outcome);
+    let explored = &outcome.explored;
+    let shown = explored.violations.iter().map(|violation| keep(violation, batch.runner, &folder));
+    let shown = shown.collect::<Result<Vec<Shown>, Exit>>()?;
+    let exit = match saved {
+        Err(exit) => exit,
+        Ok(()) if stop.load(Ordering::Relaxed) => Exit::Interrupted,
+        Ok(()) if explored.end == End::Violated => Exit::Violated,
+        Ok(()) if outcome.passed() => Exit::Held,
+        Ok(()) => Exit::Unmet,
+    };
+    let env = env(explore.threads.count(), began);
+    let (plan, bounds) = (&search.plan, search.bounds);
+    let report = Report { plan, bounds, grain, explored, shown: &shown, env: &env };
+    let report = report.full(&outcome, command, resumed);
+    match explore.results.format {
+        Format::Human => {
+            output.page(&report.page());
+            for (violation, shown) in explored.violations.iter().zip(&shown) {
+                output.page(&explained(violation, shown, program, systems));
+            }
+        }
+        Format::Json => output.text(&report.document(exit.code())),
+        Format::Ndjson => output.text(&report.line(exit.code())),
+    }
+    output.finish()?;
+    Ok(exit)
+}
+
+/// What the searches of one command share.
+struct Session<'a> {
+    explore: &'a Explore,
+    common: &'a Common,
+    stop: &'a AtomicBool,
+    began: Instant,
+}
+
+impl Session<'_> {
+    /// Runs a search until it ends, is stopped, or has `max_states` states.
+    fn run(
+        &self,
+        search: &Search,
+        from: Option<Saved>,
+        checkpoint: Option<&Checkpoint<'_>>,
+        max_states: u64,
+    ) -> Result<Outcome, Unsupported> {
+        let Self { explore, common, stop, began } = *self;
+        let limits = Limits { threads: explore.threads.count(), memory: explore.memory };
+        let is_over =
+            || stop.load(Ordering::Relaxed) || explore.limit.is_some_and(|limit| began.elapsed() >= limit);
+        let pause = || is_over() || checkpoint.is_some_and(Checkpoint::is_due);
+        let mut display = Display::new(Form::of(common));
+        explore_with(search, limits, from, &pause, &mut |explored, position| {
+            let elapsed = began.elapsed();
+            display.tell(elapsed, permille(explored), || words(explored, elapsed));
+            checkpoint.inspect(|checkpoint| checkpoint.write_if_due(position));
+            explored.states < max_states && !is_over()
+        })
+    }
+
+    /// Runs the first search. Also returns whether its result rests on a checkpoint.
+    fn resume(
+        &self,
+        search: &Search,
+        from: Option<Saved>,
+        checkpoint: Option<&Checkpoint<'_>>,
+    ) -> Result<(Outcome, bool), Unsupported> {
+        if let (Some(_), Some(file)) = (&from, checkpoint) {
+            // The search replays each stored schedule that it extends, and fails if one ends elsewhere.
+            match self.run(search, from, checkpoint, u64::MAX) {
+                Ok(outcome) => return Ok((outcome, true)),
+                Err(refusal) => file.warn_of_restart(refusal),
+            }
+        }
+        Ok((self.run(search, None, checkpoint, u64::MAX)?, false))
+    }
+
+    /// Looks for a shorter counterexample. Also returns what counts as a choice in the result.
+    fn shorten(&self, search: &Search, first: Outcome) -> (Grain, Outcome) {
+        if first.explored.end == End::Violated
+            && first.explored.repeats
+            && search.grain == Grain::Changes
+            && let Ok(shortest) =
+                self.run(&Search { grain: Grain::Events, ..search.clone() }, None, None, MOST)
+            && shortest.explored.end == End::Violated
+        {
+            return (Grain::Events, shortest);
+        }
+        (search.grain, first)
+    }
+}
+
+/// How much is probably done, in thousandths. 0 as long as the end is not in sight.
+fn permille(explored: &Explored) -> u64 {
+    left(&explored.levels)
+        .map_or(0, |more| explored.states * 1_000 / explored.states.saturating_add(more).max(1))
+}
+
+/// How many states there are, how many are probably left, and how fast they come.
+fn words(explored: &Explored, elapsed: Duration) -> String {
+    let speed = u128::from(explored.states) * 1_000 / elapsed.as_millis().max(1);
+    let outlook = match permille(explored) {
+        0 => "the end is not in sight".to_owned(),
+        part => format!("about {} % of all", (part / 10).max(1)),
+    };
+    let (states, length) = (grouped(explored.states), explored.length());
+    format!("{states} states, {outlook}, {length} choices deep, {} states/s", grouped(speed))
+}
+
+/// The scenario of the cluster.
+fn cluster(explore: &Explore, systems: &[Listed]) -> Result<Loaded, Exit> {
+    let mut settings = explore.changes.settings.clone();
+    settings.extend(explore.nodes.map(|nodes| format!("nodes={nodes}")));
+    let values = Values::of(&settings, systems)?;
+    if let Some(file) = &explore.scenario {
+        return load_file(file, Some(&values));
+    }
+    let (name, settings): (_, Vec<Setting>) = ("explored", values.of_scenario(CLUSTER, true));
+    let scenario = parse(name, CLUSTER, &settings).map_err(|wrong| {
+        wrong.iter().for_each(say);
+        Exit::Usage
+    })?;
+    Ok(Loaded { name: name.to_owned(), file: name.to_owned(), by_name: true, scenario })
+}
+
+fn search(explore: &Explore, batch: &Batch<'_>) -> Search {
+    let Explore { timeouts, heartbeats, requests, crashes, copies, .. } = *explore;
+    Search {
+        plan: batch.plan(batch.seeds.first()),
+        bounds: Bounds { timeouts, heartbeats, requests, crashes, copies },
+        grain: if explore.steps.is_some() || copies.is_some() { Grain::Events } else { Grain::Changes },
+        most: explore.steps.map(usize::from),
+        runner: batch.runner,
+    }
+}

@@ -1,0 +1,101 @@
+//! `init`: writes a crate in which users test their own Raft.
+//!
+//! The templates are in `init/`. The crate `whitewater` builds and tests them.
+
+use crate::args::Init;
+use crate::args::choices::Color;
+use crate::exit::Exit;
+use crate::output::Output;
+use crate::say;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+/// The name in the templates that is replaced by the user's name.
+const NAME: &str = "my-raft";
+
+/// The word in the templates that is replaced by the source of Whitewater.
+const SOURCE: &str = "SOURCE";
+
+/// The files of the new crate.
+const FILES: [(&str, &str); 6] = [
+    ("Cargo.toml", include_str!("../../templates/manifest.toml")),
+    (".gitignore", "/target\n/reports\n"),
+    ("src/main.rs", include_str!("../../templates/main.rs")),
+    ("src/adapter.rs", include_str!("../../templates/adapter.rs")),
+    ("src/raft.rs", include_str!("../../templates/raft.rs")),
+    ("scenarios/first.json", include_str!("../../templates/first.json")),
+];
+
+/// Writes the crate, and prints the next commands.
+pub(crate) fn init(init: &Init) -> Exit {
+    let name = &init.name;
+    let source = match source(init).and_then(|source| create(name, &source).map(|()| source)) {
+        Ok(source) => source,
+        Err((message, exit)) => {
+            say(format_args!("error: {message}"));
+            return exit;
+        }
+    };
+    match Output::open(None, Color::Never) {
+        Err(exit) => exit,
+        Ok(mut output) => {
+            output.text(&format!(
+                "created the crate {name}, with this Whitewater: {source}\n\
+                 It tests a small Raft; src/adapter.rs says where your own goes. The first build takes some minutes.\n\n  \
+                 cd {name}\n  cargo test\n"
+            ));
+            output.end(Exit::Held)
+        }
+    }
+}
+
+/// The source of Whitewater, in the form for `Cargo.toml`.
+fn source(init: &Init) -> Result<String, (String, Exit)> {
+    let field = |key: &str, value: &str| format!("{key} = {}", serde_json::Value::from(value));
+    if let Some(url) = &init.git {
+        return Ok(field("git", url));
+    }
+    if let Some(folder) = &init.path {
+        let found = [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(checkout);
+        let wrong = || {
+            let remedy = "name a checkout of Whitewater's repository, or the folder crates/whitewater in it";
+            (format!("{} does not contain the crate whitewater; {remedy}", folder.display()), Exit::Usage)
+        };
+        return found.map(|path| field("path", &path)).ok_or_else(wrong);
+    }
+    // The release workflow sets this.
+    if let Some(repository) = option_env!("WHITEWATER_REPOSITORY") {
+        return Ok(field("git", repository));
+    }
+    // If this crate came from a registry, there is no such folder, because the names of folders there end in a version.
+    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("whitewater");
+    Ok(checkout(beside)
+        .map_or_else(|| field("version", env!("CARGO_PKG_VERSION")), |path| field("path", &path)))
+}
+
+/// The absolute path of a folder, if it holds the crate `whitewater`.
+fn checkout(folder: PathBuf) -> Option<String> {
+    let manifest = fs::read_to_string(folder.join("Cargo.toml")).ok()?;
+    let path = std::path::absolute(folder).ok()?.into_os_string().into_string().ok()?;
+    manifest.lines().any(|line| line == "name = \"whitewater\"").then_some(path)
+}
+
+/// Creates the folder with all files. After an error nothing is left.
+fn create(name: &str, source: &str) -> Result<(), (String, Exit)> {
+    let folder = Path::new(name);
+    let write = |(file, text): &(&str, &str)| {
+        let file = folder.join(file);
+        file.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::write(file, text.replace(NAME, name).replace(SOURCE, source))
+    };
+    let fill = |()| FILES.iter().try_for_each(write).inspect_err(|_| _ = fs::remove_dir_all(folder));
+    fs::create_dir(folder).and_then(fill).map_err(|error| {
+        if error.kind() == ErrorKind::AlreadyExists {
+            let why = format!("{name} exists already, and nothing in it was changed; choose another name");
+            return (why, Exit::Usage);
+        }
+        let remedy = "run the command in a folder in which you can create files";
+        (format!("the folder {name} could not be created: {error}; {remedy}"), Exit::Output)
+    })
+}

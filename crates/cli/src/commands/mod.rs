@@ -1,0 +1,18 @@
+//! One module for each subcommand.
+
+pub(crate) mod check;
+pub(crate) mod explore;
+pub(crate) mod export;
+pub(crate) mod fuzz;
+pub(crate) mod init;
+pub(crate) mod judge;
+pub(crate) mod list;
+pub(crate) mod merge;
+pub(crate) mod new;
+pub(crate) mod replay;
+pub(crate) mod report;
+pub(crate) mod run;
+pub(crate) mod schema;
+pub(crate) mod shrink;
+pub(crate) mod why;
+pub(crate) mod zoo;

@@ -1,0 +1,187 @@
+//! `replay`: runs a capsule again and checks that the run is identical.
+
+pub(crate) mod completion;
+pub(crate) mod debugger;
+pub(crate) mod recording;
+
+use crate::args::choices::Format;
+use crate::args::{Common, Replay};
+use crate::commands::replay::debugger::{Script, Session, is_wanted};
+use crate::commands::run::printer::shown;
+use crate::exit::Exit;
+use crate::input::load::{Loaded, load_file};
+use crate::input::single_run;
+use crate::input::systems::told;
+use crate::output::{Output, spare_inputs};
+use crate::say;
+use std::path::Path;
+use std::slice;
+use whitewater_campaign::batch::{Batch, Overrides};
+use whitewater_campaign::debug::Debugger;
+use whitewater_campaign::replay::{Replay as Replayed, replay as run_again};
+use whitewater_campaign::shrink::{Case, needs as prove};
+use whitewater_campaign::summary::Summary;
+use whitewater_campaign::why::Story;
+use whitewater_report::entry::{Talk, entry};
+use whitewater_report::line::Columns;
+use whitewater_report::replayed::Replayed as Report;
+use whitewater_report::result::{Status, TestReport};
+use whitewater_report::shrunk::needs;
+use whitewater_report::subject::{Asked, Subject};
+use whitewater_sim::ladder::{Ladder, decode};
+use whitewater_sim::scenario::Seeds;
+use whitewater_sim::scenario::found::Found;
+use whitewater_sim::verdict::Verdict;
+use whitewater_systems::Listed;
+
+/// A scenario that records a finding.
+pub(crate) struct Capsule {
+    pub(crate) loaded: Loaded,
+    pub(crate) found: Found,
+    pub(crate) ladder: Option<Ladder>,
+    pub(crate) seed: u64,
+}
+
+impl Capsule {
+    /// The scenario with its seed and system, ready to run.
+    pub(crate) fn batch<'a>(
+        &'a self,
+        overrides: &'a Overrides,
+        program: &str,
+        systems: &[Listed],
+    ) -> Result<Batch<'a>, Exit> {
+        single_run::batch(&self.loaded, self.seed, overrides, program, systems)
+    }
+
+    /// The same run, in the form for reports.
+    pub(crate) fn subject(&self, program: &str) -> Subject {
+        single_run::subject(
+            &self.loaded,
+            self.seed,
+            Asked { program: program.to_owned(), ..Asked::default() },
+        )
+    }
+}
+
+/// Runs the command `replay`.
+pub(crate) fn replay(replay: &Replay, common: &Common, program: &str, systems: &[Listed]) -> Exit {
+    match try_replay(replay, common, program, systems) {
+        Ok(exit) | Err(exit) => exit,
+    }
+}
+
+fn try_replay(replay: &Replay, common: &Common, program: &str, systems: &[Listed]) -> Result<Exit, Exit> {
+    let file = replay.results.output.as_deref();
+    let debugs = is_wanted(replay);
+    if debugs && replay.results.format != Format::Human {
+        say("error: a debugger talks to people: its only format is human");
+        return Err(Exit::Usage);
+    }
+    spare_inputs(file, slice::from_ref(&replay.capsule))?;
+    let capsule = read(&replay.capsule, common, program)?;
+    let overrides = Overrides::default();
+    let batch = capsule.batch(&overrides, program, systems)?;
+    let script = Script::of(replay, batch.plan(capsule.seed).nodes)?;
+    let mut output = Output::open(file, common.color)?;
+    let again = run_again(&batch, &capsule.found, capsule.ladder.as_ref());
+    let mut again =
+        again.map_err(|refusal| single_run::refuse(&capsule.loaded, &told(refusal, &batch, program)))?;
+    again.story.needs = needed_in_words(&capsule, &batch);
+    let exit = if again.is_same() { Exit::of_failure(capsule.found.property) } else { Exit::NotReproduced };
+    if debugs {
+        let debugger = Debugger::new((batch.runner)(), batch.plan(capsule.seed), again.ended_early);
+        let debugger = debugger
+            .map_err(|refusal| single_run::refuse(&capsule.loaded, &told(refusal, &batch, program)))?;
+        output.page(&report(&capsule, &capsule.subject(program), &again).page());
+        Session::new(debugger, &mut output, &replay.capsule).run(&script);
+        return output.finish().map(|()| exit);
+    }
+    let mut summary = Summary::of_batch(&batch);
+    summary.add(again.verdict.clone());
+    summary.stories.insert(again.verdict.seed, again.story.clone());
+    let subject = capsule.subject(program);
+    print(replay, common, output, report(&capsule, &subject, &again), &summary, exit)?;
+    Ok(exit)
+}
+
+fn report<'a>(capsule: &'a Capsule, subject: &'a Subject, replay: &'a Replayed) -> Report<'a> {
+    Report { subject, found: &capsule.found, replay, version: env!("CARGO_PKG_VERSION") }
+}
+
+/// Reads a capsule. Prints a message if the file is not one.
+fn read(file: &Path, common: &Common, program: &str) -> Result<Capsule, Exit> {
+    capsule_of(load_file(file, None)?, common.quiet, program)
+}
+
+/// Returns the capsule in a scenario. Prints a message if it is not one.
+pub(crate) fn capsule_of(loaded: Loaded, quiet: bool, program: &str) -> Result<Capsule, Exit> {
+    let wrong = |what: &str| {
+        say(format_args!("error: {}: {what}", loaded.file));
+        Exit::Usage
+    };
+    let Some(found) = loaded.scenario.found().cloned() else {
+        let file = &loaded.file;
+        return Err(wrong(&format!(
+            "not a capsule: it has no `found` section; to run it as a scenario: `{program} run {file}`"
+        )));
+    };
+    let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = loaded.scenario.seeds() else {
+        return Err(wrong("invalid capsule: it has no `seed`"));
+    };
+    if !quiet {
+        loaded.warnings().for_each(say);
+    }
+    let ladder = found.ladder.as_deref().and_then(decode);
+    Ok(Capsule { found, ladder, seed, loaded })
+}
+
+/// The positions in the timeline of the faults that the violation needs. `None` for a capsule that was not shrunk.
+pub(crate) fn needed(found: &Found, batch: &Batch<'_>) -> Option<Vec<usize>> {
+    found.shrunk_from.as_ref()?;
+    let plan = batch.plan(batch.seeds.first());
+    Some(prove(&Case { plan, property: found.property, runner: batch.runner }))
+}
+
+/// Describes the faults that the violation needs.
+pub(crate) fn needed_in_words(capsule: &Capsule, batch: &Batch<'_>) -> Option<Vec<String>> {
+    needed(&capsule.found, batch).map(|places| needs(&batch.plan(capsule.seed), &places))
+}
+
+/// The verdict and the explanation for a capsule. `None` if its run differs from the recorded one.
+pub(crate) fn story_of(file: &Path, program: &str, systems: &[Listed]) -> Option<(Verdict, Story)> {
+    let capsule = capsule_of(load_file(file, None).ok()?, true, program).ok()?;
+    let overrides = Overrides::default();
+    let batch = capsule.batch(&overrides, program, systems).ok()?;
+    let again = run_again(&batch, &capsule.found, capsule.ladder.as_ref()).ok()?;
+    again.is_same().then_some((again.verdict, again.story))
+}
+
+fn print(
+    replay: &Replay,
+    common: &Common,
+    mut output: Output,
+    report: Report<'_>,
+    summary: &Summary,
+    exit: Exit,
+) -> Result<(), Exit> {
+    let (subject, shown) = (report.subject, shown(replay.trace, common.verbose));
+    match replay.results.format {
+        Format::Human => {
+            let talk = match (common.quiet, common.verbose) {
+                (true, _) => Talk::Quiet,
+                (false, true) => Talk::Verbose,
+                (false, false) => Talk::Alone,
+            };
+            output.page(&entry(subject, summary, Columns::of([subject]), shown, talk));
+            output.page(&report.system());
+            output.page(&report.page());
+        }
+        Format::Json => output.text(&report.document(summary, shown, exit.code())),
+        Format::Ndjson => output.text(&report.line(summary, shown, exit.code())),
+    }
+    let taken = replay.results.format != Format::Human && output.is_standard();
+    output.finish()?;
+    let result = TestReport::of_scenarios(vec![subject.clone()], vec![summary.clone()]);
+    // A replay that differs from its capsule is not a pass, even if nothing failed in it.
+    if result.status() == Status::Passed { Ok(()) } else { common.github.tell(taken, &result) }
+}

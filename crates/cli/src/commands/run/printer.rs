@@ -1,0 +1,128 @@
+//! Prints the results of `run`: each scenario as soon as it and all scenarios before it have ended.
+
+use crate::args::choices::{RunFormat, Trace};
+use crate::args::{Common, Github, Run};
+use crate::exit::Exit;
+use crate::input::batches::Row;
+use crate::output::Output;
+use whitewater_campaign::summary::Summary;
+use whitewater_report::administered::administered;
+use whitewater_report::entry::{Talk, entry};
+use whitewater_report::failure::Shown;
+use whitewater_report::json::{Document, End, end_line, scenario_line};
+use whitewater_report::junit;
+use whitewater_report::line::Columns;
+use whitewater_report::page::Page;
+use whitewater_report::result::TestReport;
+use whitewater_report::totals::{repeated, seen, sum};
+use whitewater_report::trace::Form;
+
+/// Prints results in order.
+pub(crate) struct Printer<'a> {
+    rows: &'a [Row<'a>],
+    columns: Columns,
+    shown: Shown,
+    talk: Talk,
+    format: RunFormat,
+    output: Output,
+    github: &'a Github,
+    /// The number of rows that are printed.
+    printed: usize,
+}
+
+impl<'a> Printer<'a> {
+    /// A printer for these rows.
+    pub(crate) fn new(rows: &'a [Row<'a>], run: &Run, common: &'a Common, output: Output) -> Self {
+        let shown = shown(run.trace, common.verbose);
+        let alone = rows.iter().map(|row| row.subject.seeds.count()).sum::<u128>() == 1;
+        let talk = match (common.quiet, common.verbose) {
+            (true, _) => Talk::Quiet,
+            (false, true) => Talk::Verbose,
+            (false, false) if alone => Talk::Alone,
+            (false, false) => Talk::Normal,
+        };
+        let columns = Columns::of(rows.iter().map(|row| &row.subject));
+        Self {
+            rows,
+            columns,
+            shown,
+            talk,
+            format: run.runs.results.format,
+            output,
+            github: &common.github,
+            printed: 0,
+        }
+    }
+
+    /// Prints the result of the next batch. Before it, prints the rows that cannot be run.
+    pub(crate) fn batch(&mut self, summary: &Summary) {
+        while let Err(why) = &self.rows[self.printed].batch {
+            let refused = self.rows[self.printed].refused(why);
+            self.row(&refused);
+        }
+        self.row(summary);
+    }
+
+    /// Returns true if the output could not be written.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.output.has_failed()
+    }
+
+    fn row(&mut self, summary: &Summary) {
+        let subject = &self.rows[self.printed].subject;
+        self.printed += 1;
+        match self.format {
+            RunFormat::Human => {
+                self.output.page(&entry(subject, summary, self.columns, self.shown, self.talk));
+            }
+            RunFormat::Json | RunFormat::Junit | RunFormat::Github => {}
+            RunFormat::Ndjson => self.output.text(&scenario_line(subject, summary, self.shown)),
+        }
+    }
+
+    /// Prints the remaining results and the end.
+    pub(crate) fn finish(mut self, report: &TestReport, end: End) -> Result<(), Exit> {
+        for summary in &report.record.summaries[self.printed..] {
+            self.row(summary);
+        }
+        let results = report.record.results();
+        match self.format {
+            RunFormat::Human => self.output.page(&last_lines(report, end.twice, self.talk)),
+            RunFormat::Json => self.output.text(&Document::new(&results, self.shown, end).text()),
+            RunFormat::Ndjson => self.output.text(&end_line(end)),
+            RunFormat::Junit => self.output.text(&junit::report(report)),
+            RunFormat::Github => self.output.text(&self.github.document(report)),
+        }
+        let taken = self.format != RunFormat::Human && self.output.is_standard();
+        let written = self.output.finish();
+        written.and(self.github.tell(taken, report))
+    }
+}
+
+/// The amount of the trace to show for these options.
+pub(crate) fn shown(trace: Option<Trace>, verbose: bool) -> Shown {
+    match trace {
+        None if verbose => Shown::LastLines,
+        None => Shown::Story,
+        Some(Trace::None) => Shown::Nothing,
+        Some(Trace::Short) => Shown::All(Form::Short),
+        Some(Trace::Full) => Shown::All(Form::Full),
+    }
+}
+
+fn last_lines(report: &TestReport, twice: bool, talk: Talk) -> Page {
+    let summaries = &report.record.summaries;
+    let totals = sum(summaries);
+    let mut page = Page::new();
+    if totals.runs > summaries.len() as u64 && talk > Talk::Quiet || talk == Talk::Verbose {
+        page.append(seen(&totals));
+    }
+    if twice && totals.runs > 0 && talk > Talk::Quiet {
+        page.append(repeated(summaries));
+    }
+    if talk > Talk::Quiet {
+        page.append(administered(summaries));
+    }
+    page.append(report.closing_lines());
+    page
+}

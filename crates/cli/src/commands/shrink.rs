@@ -1,0 +1,201 @@
+//! `shrink`: makes the run of a capsule smaller and replaces the capsule.
+//!
+//! A campaign does the same with its own capsules. This module reads the capsule, stores the smallest one so far and
+//! prints the result; `whitewater_campaign::shrink` does the work.
+
+use crate::args::choices::ShrinkFormat;
+use crate::args::{BUDGET, Common, Shrink};
+use crate::atomic_file::write;
+use crate::commands::replay::capsule_of;
+use crate::exit::Exit;
+use crate::input::load::load_file;
+use crate::output::Output;
+use crate::program::{LONG, SHORT, in_time};
+use crate::say;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use whitewater_campaign::batch::{MakeRunner, Overrides};
+use whitewater_campaign::capsule::{shrunk_capsule, small_capsule};
+use whitewater_campaign::group::Group;
+use whitewater_campaign::replay::replay as run_again;
+use whitewater_campaign::shrink::{Case, How, Shrunk, needs, shrink as make_smaller};
+use whitewater_check::property::{Class, Property};
+use whitewater_report::shrunk::{json, page, told};
+use whitewater_report::words::counted;
+use whitewater_sim::plan::Plan;
+use whitewater_sim::scenario::found::{Found, ShrunkFrom};
+use whitewater_systems::Listed;
+
+/// The largest number of steps to simulate for all groups of failures of a campaign.
+const FOR_ALL: u64 = 2 * BUDGET;
+
+/// Runs the command `shrink`.
+pub(crate) fn shrink(
+    shrink: &Shrink,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+    stop: &AtomicBool,
+) -> Exit {
+    try_shrink(shrink, common, program, systems, stop).unwrap_or_else(|exit| exit)
+}
+
+fn try_shrink(
+    shrink: &Shrink,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+    stop: &AtomicBool,
+) -> Result<Exit, Exit> {
+    let capsule = Capsule::read(&shrink.capsule, program, systems)?;
+    if capsule.is_unmet_expectation {
+        say(format_args!("error: {}: an unmet expectation cannot be shrunk", capsule.file()));
+        say(
+            "help: the expectation was written for this scenario, and a correct Raft could miss it in a smaller one",
+        );
+        return Err(Exit::Usage);
+    }
+    if !capsule.is_as_it_says {
+        let file = capsule.file();
+        say(format_args!(
+            "error: {file}: its run differs from the one that it records; `{program} replay` shows where"
+        ));
+        return Err(Exit::NotReproduced);
+    }
+    let mut output = Output::open(None, common.color)?;
+    let how = How { budget: shrink.budget, threads: shrink.threads.count() };
+    let shrunk = capsule.shrink(&how, LONG, stop).map_err(|error| {
+        say(format_args!("error: {}: {error}", capsule.file()));
+        Exit::Output
+    })?;
+    let Some(shrunk) = shrunk else {
+        say(format_args!("error: {}: its run does not violate {}", capsule.file(), capsule.property));
+        return Err(Exit::NotReproduced);
+    };
+    if shrunk.spent >= how.budget && !common.quiet {
+        let steps = counted(how.budget, "step");
+        say(format_args!("note: stopped after {steps}; a larger --budget may make it smaller"));
+    }
+    let exit = if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Held };
+    match shrink.format {
+        ShrinkFormat::Human => output.page(&page(&told(&shrunk), capsule.property, program, &capsule.file())),
+        ShrinkFormat::Json => output.text(&json(&told(&shrunk), &capsule.file(), exit.code())),
+    }
+    output.finish()?;
+    Ok(exit)
+}
+
+/// Shrinks the capsules of a campaign. Returns the first error while writing.
+pub(crate) fn shrink_all(
+    groups: &mut [Group],
+    program: &str,
+    systems: &[Listed],
+    threads: usize,
+    stop: &AtomicBool,
+) -> Option<String> {
+    let mut kinds: Vec<&mut Group> =
+        groups.iter_mut().filter(|group| group.capsule.is_some() && !group.is_unmet_expectation()).collect();
+    // Outcomes matter most, so they are shrunk last: what a group leaves of its share of the budget goes to those after
+    // it.
+    kinds.sort_by_key(|group| group.property.class() == Class::Early);
+    let (mut left, mut trouble) = (FOR_ALL, None);
+    for (place, group) in kinds.into_iter().enumerate().rev().map(|(place, group)| (place as u64, group)) {
+        let Some(file) = group.capsule.clone() else { continue };
+        let goes_on = !stop.load(Ordering::Relaxed);
+        let capsule = goes_on.then(|| Capsule::read(Path::new(&file), program, systems).ok()).flatten();
+        let Some(capsule) = capsule.filter(|capsule| capsule.from.is_none()) else { continue };
+        let how = How { budget: (left / (place + 1)).min(BUDGET), threads };
+        match capsule.shrink(&how, SHORT, stop) {
+            Ok(shrunk) => {
+                left -= shrunk.as_ref().map_or(0, |shrunk| shrunk.spent).min(left);
+                group.shrunk = shrunk.as_ref().map(told);
+            }
+            Err(error) => trouble = trouble.or_else(|| Some(error.to_string())),
+        }
+    }
+    trouble
+}
+
+/// Returns true if the run became smaller.
+fn is_smaller(Shrunk { from, to, .. }: &Shrunk) -> bool {
+    to.steps < from.steps || to.faults < from.faults || to.nodes < from.nodes
+}
+
+/// A capsule that was read from a file.
+struct Capsule<'a> {
+    path: &'a Path,
+    plan: Plan,
+    property: Property,
+    /// The step that shows the violation.
+    step: u64,
+    runner: MakeRunner,
+    /// Whether a replay is identical to the recorded run.
+    is_as_it_says: bool,
+    is_unmet_expectation: bool,
+    /// The original run, if the capsule was already shrunk.
+    from: Option<ShrunkFrom>,
+    schema: Option<String>,
+}
+
+impl<'a> Capsule<'a> {
+    fn read(path: &'a Path, program: &str, systems: &[Listed]) -> Result<Self, Exit> {
+        let capsule = capsule_of(load_file(path, None)?, true, program)?;
+        let overrides = Overrides::default();
+        let batch = capsule.batch(&overrides, program, systems)?;
+        let again = run_again(&batch, &capsule.found, capsule.ladder.as_ref());
+        let (runner, is_as_it_says) = (batch.runner, again.is_ok_and(|again| again.is_same()));
+        let plan = capsule.loaded.scenario.plan(capsule.seed);
+        let schema = capsule.loaded.scenario.schema().map(str::to_owned);
+        let is_unmet_expectation = capsule.found.is_unmet_expectation();
+        let Found { property, step, shrunk_from: from, .. } = capsule.found;
+        Ok(Self { path, plan, property, step, runner, is_as_it_says, is_unmet_expectation, from, schema })
+    }
+
+    fn file(&self) -> String {
+        self.path.display().to_string()
+    }
+
+    /// Shrinks the run and stores the smallest capsule so far. A capsule that was already shrunk is only replaced if
+    /// the result is smaller.
+    fn shrink(&self, how: &How, time: Duration, stop: &AtomicBool) -> std::io::Result<Option<Shrunk>> {
+        let case = Case { plan: self.plan.clone(), property: self.property, runner: self.runner };
+        let mut kept = Ok(());
+        let from = self.from();
+        let mut keep = |plan: &Plan| {
+            if kept.is_ok() && self.from.is_none() {
+                kept = self.keep(plan, &from);
+            }
+        };
+        let shrunk =
+            in_time(time, &self.plan.system.name, stop, |stop| make_smaller(&case, how, stop, &mut keep));
+        kept?;
+        let Some(shrunk) = shrunk else { return Ok(None) };
+        if self.from.is_some() && !is_smaller(&shrunk) {
+            let needs = needs(&case);
+            return Ok(Some(Shrunk { plan: case.plan, to: shrunk.from, needs, ..shrunk }));
+        }
+        let from = ShrunkFrom { faults: from.faults.max(shrunk.from.faults as u64), ..from };
+        self.write(shrunk_capsule(&shrunk, self.property, self.runner, &from, self.schema.as_deref()))?;
+        Ok(Some(shrunk))
+    }
+
+    /// The run from which the capsule was shrunk.
+    fn from(&self) -> ShrunkFrom {
+        self.from.clone().unwrap_or_else(|| ShrunkFrom {
+            scenario: self.plan.name.clone(),
+            seed: self.plan.seed,
+            steps: self.step,
+            faults: 0,
+            nodes: u64::from(self.plan.nodes),
+        })
+    }
+
+    fn keep(&self, plan: &Plan, from: &ShrunkFrom) -> std::io::Result<()> {
+        self.write(small_capsule(plan, self.property, self.runner, from, self.schema.as_deref()))
+    }
+
+    fn write(&self, text: Option<String>) -> std::io::Result<()> {
+        text.map_or(Ok(()), |text| write(self.path, &text))
+    }
+}

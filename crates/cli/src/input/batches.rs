@@ -1,0 +1,150 @@
+//! The scenarios for `run` and `fuzz`, each with its seeds and its system.
+
+use crate::args::{self, Common, Runs};
+use crate::exit::Exit;
+use crate::input::load::{Loaded, Wanted, load};
+use crate::input::overrides::Values;
+use crate::input::systems::{find_system, must_fit, no_such_system, told, unknown_bug};
+use crate::output::spare_inputs;
+use crate::say;
+use whitewater_campaign::batch::Batch;
+use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::summary::Summary;
+use whitewater_report::subject::{Asked, Subject};
+use whitewater_sim::predicate::nearest;
+use whitewater_sim::scenario::Seeds;
+use whitewater_sim::single::each_bug;
+use whitewater_systems::Listed;
+use whitewater_systems::bugs::planted_in;
+
+/// The seed to use if neither the scenario nor the user sets one.
+const DEFAULT_SEED: u64 = 1;
+
+/// Loads the requested scenarios and checks the other arguments.
+pub(crate) fn prepare(
+    runs: &Runs,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+) -> Result<Vec<Loaded>, Exit> {
+    let changes = &runs.changes;
+    if let Some(name) = &changes.system
+        && find_system(name, systems).is_none()
+    {
+        say(format_args!("error: {}", no_such_system(name, systems)));
+        return Err(Exit::Usage);
+    }
+    spare_inputs(runs.results.output.as_deref(), &runs.scenarios)?;
+    let values = Values::of(&changes.settings, systems)?;
+    let wanted = Wanted { paths: &runs.scenarios, only: &runs.only, values: Some(&values) };
+    let mut loaded = load(wanted, common.quiet)?;
+    must_fit(&loaded, &changes.overrides(), program, systems)?;
+    loaded.iter_mut().for_each(Loaded::expect_what_was_found);
+    if !common.quiet {
+        loaded.iter().flat_map(Loaded::warnings).for_each(say);
+    }
+    Ok(loaded)
+}
+
+/// A requested scenario.
+pub(crate) struct Row<'a> {
+    /// The scenario, in the form for reports.
+    pub(crate) subject: Subject,
+    /// The batch to run, or the reason why it cannot be run.
+    pub(crate) batch: Result<Batch<'a>, String>,
+}
+
+impl<'a> Row<'a> {
+    /// Combines a scenario with the requested seeds and one of these systems.
+    fn new(loaded: &'a Loaded, wanted: Option<SeedRange>, asked: &'a Asked, systems: &[Listed]) -> Self {
+        let scenario = &loaded.scenario;
+        let (seeds, fixed) = seeds(scenario.seeds(), wanted);
+        let subject = Subject {
+            name: loaded.name.clone(),
+            file: loaded.file.clone(),
+            scenario: scenario.clone(),
+            seeds,
+            fixed,
+            asked: asked.clone(),
+        };
+        let overrides = &asked.overrides;
+        let named = || scenario.plan(seeds.first()).system.name;
+        let system = overrides.system.clone().unwrap_or_else(named);
+        let batch = match find_system(&system, systems) {
+            None => Err(no_such_system(&system, systems)),
+            Some(runner) => {
+                let batch = Batch { scenario, seeds, overrides, runner };
+                batch.refusal().map_or(Ok(batch), |refusal| Err(told(refusal, &batch, &asked.program)))
+            }
+        };
+        Self { subject, batch }
+    }
+
+    /// The summary of a scenario that cannot be run.
+    pub(crate) fn refused(&self, why: &str) -> Summary {
+        let mut summary = Summary::new(self.subject.seeds);
+        summary.refuse(why.to_owned());
+        summary
+    }
+}
+
+/// The scenarios with the requested seeds.
+///
+/// # Errors
+///
+/// Prints a message and returns an exit code if a scenario that the user named cannot be run.
+pub(crate) fn rows<'a>(
+    loaded: &'a [Loaded],
+    wanted: Option<SeedRange>,
+    asked: &'a Asked,
+    systems: &[Listed],
+) -> Result<Vec<Row<'a>>, Exit> {
+    let rows: Vec<Row<'a>> = loaded.iter().map(|one| Row::new(one, wanted, asked, systems)).collect();
+    let mut refused = false;
+    for (loaded, row) in loaded.iter().zip(&rows).filter(|(loaded, _)| loaded.by_name) {
+        if let Err(why) = &row.batch {
+            say(format_args!("error: {}: {why}", loaded.file));
+            refused = true;
+        }
+    }
+    help_on_bug(asked, &rows, systems);
+    if refused { Err(Exit::Usage) } else { Ok(rows) }
+}
+
+/// The requested seeds, `count` of them if only the first is known. For random seeds, prints at once how to run them
+/// again.
+pub(crate) fn seeds_of(asked: Option<args::Seeds>, count: Option<u64>) -> Option<SeedRange> {
+    let seeds = asked?.range(count);
+    if let Some(args::Seeds::From(_)) = asked {
+        let also = if count.is_none() { ", and the same --for" } else { "" };
+        let (first, last) = (seeds.first(), seeds.last());
+        say(format_args!("random seeds; to run them again: --seeds {first}..{last}{also}"));
+    }
+    Some(seeds)
+}
+
+/// The seeds to run. The flag is true if the scenario has a fixed seed that differs from the requested ones.
+fn seeds(own: Seeds, asked: Option<SeedRange>) -> (SeedRange, bool) {
+    match own {
+        Seeds::Fixed(seed) => {
+            (SeedRange::one(seed), asked.is_some_and(|asked| asked != SeedRange::one(seed)))
+        }
+        Seeds::Free(seed) => (asked.unwrap_or(SeedRange::one(seed.unwrap_or(DEFAULT_SEED))), false),
+    }
+}
+
+/// Lists the available bugs if the requested one does not exist.
+fn help_on_bug(asked: &Asked, rows: &[Row<'_>], systems: &[Listed]) {
+    let Some(bug) = asked.overrides.bug.as_deref().and_then(|bugs| unknown_bug(each_bug(bugs))) else {
+        return;
+    };
+    if rows.iter().any(|row| row.batch.as_ref().is_err_and(|why| why.contains(bug))) {
+        let names: Vec<&str> = planted_in(systems).iter().map(|bug| bug.name).collect();
+        if names.is_empty() {
+            return;
+        }
+        let near = nearest(bug, names.iter().copied());
+        let near = near.map_or(String::new(), |name| format!("did you mean `{name}`? "));
+        say(format_args!("help: {near}there are: {}", names.join(", ")));
+    }
+}

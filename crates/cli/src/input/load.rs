@@ -1,0 +1,179 @@
+//! Loads scenarios from paths and names, and collects all errors in them.
+
+use crate::exit::Exit;
+use crate::files::error::Trouble;
+use crate::files::file_kind::{is_scenario, other};
+use crate::files::{Found, SCHEMA, Search, find, one};
+use crate::input::overrides::Values;
+use crate::say;
+use std::path::{Path, PathBuf};
+use std::vec;
+use whitewater_sim::scenario::Scenario;
+use whitewater_sim::scenario::set::Setting;
+
+/// A scenario and its source.
+#[derive(Clone, Debug)]
+pub(crate) struct Loaded {
+    /// The name to show: the path within the requested folder, or the name in the file.
+    pub(crate) name: String,
+    /// The path of the file, or the name of a built-in scenario.
+    pub(crate) file: String,
+    /// Whether the user named this scenario, and not only its folder.
+    pub(crate) by_name: bool,
+    /// The scenario itself.
+    pub(crate) scenario: Scenario,
+}
+
+impl Loaded {
+    /// Makes a capsule expect its own finding. Other scenarios stay as they are.
+    pub(crate) fn expect_what_was_found(&mut self) {
+        self.scenario = self.scenario.clone().expecting_what_was_found();
+    }
+
+    /// The warnings about the scenario.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = Trouble> {
+        self.scenario.warnings().iter().map(|warning| Trouble::of_text(&self.file, warning))
+    }
+}
+
+/// The scenarios that a command needs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Wanted<'a> {
+    /// Paths and names.
+    pub(crate) paths: &'a [PathBuf],
+    /// A scenario from a folder must have one of these words in its name. Empty if all are wanted.
+    pub(crate) only: &'a [String],
+    /// The values to set in each scenario.
+    pub(crate) values: Option<&'a Values>,
+}
+
+/// A file that was read: its name, and the scenario or all errors in it.
+pub(crate) type Read = (String, Result<Loaded, Vec<Trouble>>);
+
+/// Reads files one after the other, as an iterator.
+pub(crate) struct Reading<'a> {
+    found: vec::IntoIter<Found>,
+    troubles: vec::IntoIter<Trouble>,
+    values: Option<&'a Values>,
+    /// Files in the folders that are not scenarios.
+    passed_over: Vec<PathBuf>,
+}
+
+impl<'a> Reading<'a> {
+    /// Finds the files. A folder that cannot be read gives an error, like a file.
+    pub(crate) fn begin(wanted: Wanted<'a>) -> Self {
+        let Search { mut found, passed_over, troubles } = find(wanted.paths);
+        let fits =
+            |name: &String| wanted.only.is_empty() || wanted.only.iter().any(|word| name.contains(word));
+        found.retain(|found| found.below.as_ref().is_none_or(fits));
+        let (found, troubles) = (found.into_iter(), troubles.into_iter());
+        Self { found, troubles, values: wanted.values, passed_over }
+    }
+
+    /// Prints the names of skipped files on one line. If all of them are schemas, prints nothing, because schemas often
+    /// lie beside scenarios.
+    pub(crate) fn note(&self) {
+        const NAMED: usize = 8;
+        let is_schema = |path: &PathBuf| path.to_string_lossy().ends_with(SCHEMA);
+        if self.passed_over.iter().all(is_schema) {
+            return;
+        }
+        let names = self.passed_over.iter().take(NAMED).map(|path| path.display().to_string());
+        let names = names.collect::<Vec<_>>().join(", ");
+        let (count, more) =
+            (self.passed_over.len(), if self.passed_over.len() > NAMED { ", ..." } else { "" });
+        say(format_args!(
+            "note: passed over, because no scenario is expected there ({count}): {names}{more}"
+        ));
+    }
+}
+
+impl Iterator for Reading<'_> {
+    type Item = Read;
+
+    fn next(&mut self) -> Option<Read> {
+        for found in self.found.by_ref() {
+            let file = found.path.display().to_string();
+            match read_one(&found, &file, self.values) {
+                Some(read) => return Some((file, read)),
+                None => self.passed_over.push(found.path),
+            }
+        }
+        let trouble = self.troubles.next()?;
+        Some((trouble.remark.file.clone(), Err(vec![trouble])))
+    }
+}
+
+/// Reads a scenario, or all errors in it. Returns `None` for a file from a folder that is not a scenario.
+fn read_one(found: &Found, file: &str, values: Option<&Values>) -> Option<Result<Loaded, Vec<Trouble>>> {
+    let by_name = found.below.is_none();
+    let text = match found.read() {
+        Ok(text) => text,
+        Err(trouble) => return (by_name || !found.is_too_large()).then(|| Err(vec![*trouble])),
+    };
+    if !by_name && !is_scenario(&text) {
+        return None;
+    }
+    if let Some(other) = other(&text) {
+        return Some(Err(vec![Trouble::of_file(&found.path, &other)]));
+    }
+    let settings = values.map_or_else(Vec::new, |values| values.of_scenario(&text, found.built_in.is_some()));
+    Some(parse(file, &text, &settings).map(|scenario| {
+        let name = found.below.clone().unwrap_or_else(|| scenario.name().to_owned());
+        Loaded { name, file: file.to_owned(), by_name, scenario }
+    }))
+}
+
+/// Parses a scenario with these settings.
+pub(crate) fn parse(file: &str, text: &str, settings: &[Setting]) -> Result<Scenario, Vec<Trouble>> {
+    Scenario::parse_with(file, text, settings)
+        .map_err(|wrong| wrong.iter().map(|diagnostic| Trouble::of_text(file, diagnostic)).collect())
+}
+
+/// Loads all requested scenarios.
+///
+/// # Errors
+///
+/// Prints all errors and returns an exit code if any file has errors, or if there are no scenarios.
+pub(crate) fn load(wanted: Wanted<'_>, quiet: bool) -> Result<Vec<Loaded>, Exit> {
+    let mut reading = Reading::begin(wanted);
+    let read: Vec<Read> = reading.by_ref().collect();
+    if !quiet {
+        reading.note();
+    }
+    let wrong = read.iter().filter(|(_, loaded)| loaded.is_err()).count();
+    read.iter().filter_map(|(_, loaded)| loaded.as_ref().err()).flatten().for_each(say);
+    if read.is_empty() {
+        say(nothing_below(wanted));
+    }
+    let exit = Exit::of_files(read.len(), wrong, false);
+    match exit == Exit::Held {
+        true => Ok(read.into_iter().filter_map(|(_, loaded)| loaded.ok()).collect()),
+        false => Err(exit),
+    }
+}
+
+/// Loads the scenario with this path or name, and sets the values in it.
+///
+/// # Errors
+///
+/// Prints all errors and returns an exit code if there are any.
+pub(crate) fn load_file(path: &Path, values: Option<&Values>) -> Result<Loaded, Exit> {
+    let read = one(path).map_err(|trouble| vec![*trouble]).and_then(|found| {
+        read_one(&found, &found.path.display().to_string(), values).expect("a file that is named is read")
+    });
+    read.map_err(|wrong| {
+        wrong.iter().for_each(say);
+        Exit::Usage
+    })
+}
+
+/// The message for paths without any scenario.
+pub(crate) fn nothing_below(Wanted { paths, only, .. }: Wanted<'_>) -> String {
+    let paths: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
+    let named = match only {
+        [] => String::new(),
+        words => format!(" with `{}` in its name", words.join("` or `")),
+    };
+    format!("nothing ran: there is no scenario{named} (*.json, *.jsonc, *.json5) below {}", paths.join(", "))
+}

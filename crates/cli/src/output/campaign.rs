@@ -1,0 +1,112 @@
+//! Prints the results of a campaign in the requested format.
+
+use crate::args::Common;
+use crate::args::choices::RunFormat;
+use crate::exit::Exit;
+use crate::output::Output;
+use std::time::Instant;
+use whitewater_campaign::group::Group;
+use whitewater_report::administered::administered;
+use whitewater_report::campaign::Failed;
+use whitewater_report::caught;
+use whitewater_report::json::{End, Env};
+use whitewater_report::line::Columns;
+use whitewater_report::page::Page;
+use whitewater_report::record::Record;
+use whitewater_report::result::TestReport;
+use whitewater_report::subject::Subject;
+use whitewater_report::totals::{seen, sum};
+use whitewater_report::{campaign, junit};
+
+/// The results of a campaign, and how to write them.
+pub(crate) struct Told<'a> {
+    /// The results.
+    pub(crate) report: &'a TestReport,
+    /// The options that all commands share.
+    pub(crate) common: &'a Common,
+    /// The format for standard output.
+    pub(crate) format: RunFormat,
+    /// The exit code of the command.
+    pub(crate) exit: Exit,
+    /// The values that depend on the machine and the time.
+    pub(crate) env: Env,
+}
+
+impl Told<'_> {
+    /// Writes the results to standard output, or to the requested file.
+    ///
+    /// # Errors
+    ///
+    /// Returns an exit code if that fails.
+    pub(crate) fn print(&self, mut output: Output) -> Result<(), Exit> {
+        match self.format {
+            RunFormat::Human => output.page(&self.page()),
+            RunFormat::Json => output.text(&self.report.document(self.exit.code(), Some(self.env.clone()))),
+            RunFormat::Ndjson => self.lines().for_each(|line| output.text(&line)),
+            RunFormat::Junit => output.text(&junit::report(self.report)),
+            RunFormat::Github => output.text(&self.common.github.document(self.report)),
+        }
+        let taken = self.format != RunFormat::Human && output.is_standard();
+        output.finish().and(self.common.github.tell(taken, self.report))
+    }
+
+    /// The results as text.
+    fn page(&self) -> Page {
+        let Record { subjects, summaries, groups, earlier, hung, .. } = &self.report.record;
+        let program = subjects.first().map_or("", |subject| &subject.asked.program);
+        let mut page = caught::saved_failures(program, earlier, &self.report.evidence);
+        let columns = Columns::of(subjects);
+        for (subject, summary) in self.report.record.results() {
+            page.append(caught::entry(subject, summary, groups, columns, self.common.quiet));
+        }
+        page.append(caught::hung(program, hung));
+        if !self.common.quiet {
+            page.append(seen(&sum(summaries)))
+                .append(administered(summaries))
+                .append(caught::repeated(summaries));
+        }
+        page.append(self.report.closing_lines());
+        page
+    }
+
+    /// The lines of JSON after those of [`Live`]: one for each scenario, one for each group of failures, and the end.
+    fn lines(&self) -> impl Iterator<Item = String> {
+        let results = self.report.record.results().into_iter();
+        let scenarios = results.map(|(subject, summary)| campaign::scenario_line(subject, summary));
+        let kinds = self.report.record.groups.iter().map(campaign::kind_line);
+        let end = End::of(self.report, false, self.exit.code(), self.env.clone());
+        scenarios.chain(kinds).chain([campaign::end_line(end)])
+    }
+}
+
+/// Writes lines of JSON while a campaign runs, if that is the requested format.
+pub(crate) struct Live<'a> {
+    subjects: Vec<&'a Subject>,
+    output: Option<&'a mut Output>,
+}
+
+impl<'a> Live<'a> {
+    /// Writes the line about what will run.
+    pub(crate) fn begin(subjects: Vec<&'a Subject>, format: RunFormat, output: &'a mut Output) -> Self {
+        let mut output = Some(output).filter(|_| format == RunFormat::Ndjson);
+        let begin = || campaign::begin_line(subjects.iter().copied());
+        output.iter_mut().for_each(|output| output.text(&begin()));
+        Self { subjects, output }
+    }
+
+    /// Writes the line about a failure.
+    pub(crate) fn failed(&mut self, failure: &Group) {
+        let subject = self.subjects.iter().find(|subject| subject.file == failure.scenario);
+        if let (Some(output), Some(subject)) = (&mut self.output, subject) {
+            let Group { seed, property, step, .. } = *failure;
+            let capsule = failure.capsule.as_deref();
+            output.text(&campaign::failed_line(Failed { subject, seed, property, step, capsule }));
+        }
+    }
+}
+
+/// The values that depend on the machine and the time.
+pub(crate) fn env(threads: usize, began: Instant) -> Env {
+    let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+    Env { version: env!("CARGO_PKG_VERSION"), threads, elapsed_ms }
+}

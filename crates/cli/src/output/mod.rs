@@ -1,0 +1,159 @@
+//! Writes results to standard output or to a file, with or without colours.
+//!
+//! If the reader closes a pipe early, that is not an error. Any other error is kept and reported once, at the end.
+
+pub(crate) mod campaign;
+pub(crate) mod capsule_store;
+pub(crate) mod destination;
+pub(crate) mod github;
+pub(crate) mod invalidate;
+pub(crate) mod progress;
+pub(crate) mod report_folder;
+pub(crate) mod wrap;
+
+use crate::args::choices::Color;
+use crate::exit::Exit;
+use crate::files::{is_among, is_standard};
+use crate::output::destination::Place;
+use crate::say;
+use anstream::stream::RawStream;
+use anstream::{AutoStream, ColorChoice};
+use anstyle::AnsiColor;
+use std::env;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use whitewater_report::page::{Page, Style};
+
+/// The destination of the results.
+pub(crate) struct Output {
+    place: Place,
+    color: bool,
+    /// The width of the terminal in columns, if it is one.
+    width: Option<usize>,
+    /// The first error.
+    error: Option<io::Error>,
+    /// Its name in error messages.
+    name: String,
+    standard: bool,
+}
+
+impl Output {
+    /// Opens standard output, which `-` also stands for, or `file`.
+    ///
+    /// # Errors
+    ///
+    /// Prints a message and returns an exit code if the file cannot be written.
+    pub(crate) fn open(file: Option<&Path>, color: Color) -> Result<Self, Exit> {
+        let file = file.filter(|file| !is_standard(file));
+        let name = file.map_or("standard output".to_owned(), |file| file.display().to_string());
+        let place = Place::open(file).map_err(|error| verdict_on(&name, &error))?;
+        let color = match color {
+            Color::Always => true,
+            Color::Never => false,
+            Color::Auto => file.is_none() && is_colored(&io::stdout()),
+        };
+        let width = if file.is_none() { wrap::width() } else { None };
+        Ok(Self { place, color, width, error: None, name, standard: file.is_none() })
+    }
+
+    /// Writes a page. Breaks lines that are too long for the terminal.
+    pub(crate) fn page(&mut self, page: &Page) {
+        let fitted = self.width.map(|width| wrap::fitted(page, width));
+        let page = fitted.as_ref().unwrap_or(page);
+        match self.color {
+            true => self.text(&painted(page)),
+            false => self.text(&page.to_string()),
+        }
+    }
+
+    /// Writes text without changes.
+    pub(crate) fn text(&mut self, text: &str) {
+        if self.error.is_none() {
+            self.error = self.place.write(text.as_bytes()).err();
+        }
+    }
+
+    /// Returns true if this is standard output.
+    pub(crate) fn is_standard(&self) -> bool {
+        self.standard
+    }
+
+    /// Returns true after an error. More output would be lost.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.error.is_some()
+    }
+
+    /// Returns true after an error that decides the exit code. A closed pipe does not.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::BrokenPipe)
+    }
+
+    /// Ends the output. Returns an exit code if there was an error.
+    pub(crate) fn finish(self) -> Result<(), Exit> {
+        let Self { place, error, name, .. } = self;
+        let written = error.map_or_else(|| place.finish(), Err);
+        match written.map_err(|error| verdict_on(&name, &error)) {
+            Ok(()) | Err(Exit::Held) => Ok(()),
+            Err(exit) => Err(exit),
+        }
+    }
+
+    /// Ends the output. Returns `exit` if there was no error.
+    pub(crate) fn end(self, exit: Exit) -> Exit {
+        self.finish().err().unwrap_or(exit)
+    }
+}
+
+/// Returns true if a stream gets colours by default. `CLICOLOR_FORCE=0` must not force colours, although anstream
+/// treats it as if it did.
+pub(crate) fn is_colored(stream: &impl RawStream) -> bool {
+    let is = |name, value| env::var_os(name).is_some_and(|set| set == value);
+    let able = || stream.is_terminal() && !is("CLICOLOR", "0") && !is("TERM", "dumb");
+    AutoStream::choice(stream) != ColorChoice::Never && (!is("CLICOLOR_FORCE", "0") || able())
+}
+
+/// Checks that the output does not overwrite a scenario that the command reads.
+///
+/// # Errors
+///
+/// Prints a message and returns an exit code if it does.
+pub(crate) fn spare_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<(), Exit> {
+    match file.filter(|file| !is_standard(file) && is_among(file, inputs)) {
+        None => Ok(()),
+        Some(file) => {
+            say(format_args!(
+                "error: {} is a scenario that this command reads, so it is not overwritten",
+                file.display()
+            ));
+            Err(Exit::Usage)
+        }
+    }
+}
+
+/// Reports an error while writing, and returns the exit code for it. A closed pipe is not reported.
+pub(crate) fn verdict_on(name: &str, error: &io::Error) -> Exit {
+    if error.kind() == ErrorKind::BrokenPipe {
+        return Exit::Held;
+    }
+    say(format_args!("error: {name} could not be written: {error}"));
+    Exit::Output
+}
+
+fn painted(page: &Page) -> String {
+    let paint = |(style, text): (Style, &str)| {
+        let style = ansi(style);
+        format!("{style}{text}{style:#}")
+    };
+    page.spans().map(paint).collect()
+}
+
+fn ansi(style: Style) -> anstyle::Style {
+    match style {
+        Style::Plain => anstyle::Style::new(),
+        Style::Good => AnsiColor::Green.on_default(),
+        Style::Bad => AnsiColor::Red.on_default().bold(),
+        Style::Notice => AnsiColor::Yellow.on_default(),
+        Style::Dim => anstyle::Style::new().dimmed(),
+        Style::Strong => anstyle::Style::new().bold(),
+    }
+}

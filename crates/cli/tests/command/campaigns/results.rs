@@ -1,0 +1,119 @@
+//! The result follows from the runs that happened, and every command and format agrees on it.
+
+use crate::campaigns::scripted::{Project, in_every_format};
+use crate::common::{CALM, folder_with, process, stdout, text, whitewater};
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use serde_json::{Value, json};
+use std::process::Stdio;
+
+/// The name of a scenario with six scripted seeds, most of which pass or are skipped.
+fn name() -> impl Strategy<Value = String> {
+    prop_oneof![3 => "a-[pse]{6}", 4 => "b-([ps]|[pe]|[psvuld]){6}", 1 => "c-s{3}[sp]{3}", 1 => "refused-s{6}"]
+}
+
+/// The exit code and the counts for the first `seeds` seeds, from the letters alone.
+fn reference(names: &[String], seeds: usize) -> (u8, Value) {
+    let letters: String = names.iter().map(|name| &name[name.len() - 6..][..seeds]).collect();
+    let count = |any: &str| letters.chars().filter(|letter| any.contains(*letter)).count();
+    let code = [("v", 1), ("uld", 3), ("pe", 0)]
+        .into_iter()
+        .find(|(any, _)| count(any) > 0)
+        .map_or(4, |(_, code)| code);
+    let (passed, failed, skipped) = (count("pe"), count("vul"), count("s"));
+    (
+        code,
+        json!({ "passed": passed, "failed": failed, "skipped": skipped,
+        "undecided": count("d"), "excused": count("e"), "interrupted": 0 }),
+    )
+}
+
+fn distinct(mut names: Vec<String>) -> Vec<String> {
+    names.sort();
+    names.dedup();
+    names
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 32, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn all_commands_and_formats_agree(names in vec(name(), 1..4), seeds in 1..=6_usize, of in 2..4) {
+        let names = distinct(names);
+        let (project, expected) = (Project::new("results-agree", &names), reference(&names, seeds));
+        let counts = |(code, result): (u8, Value)| (code, result["runs"].clone());
+        let run = in_every_format(|format| project.call(&format!("run @/scenarios --seeds {seeds} {format}")));
+        prop_assert_eq!(&counts(run), &expected);
+        let mut has_failed = false;
+        for shard in 1..=of {
+            let (code, _) = project.fuzz(&format!("shards/{shard}"), &format!("--seeds {seeds} --shard {shard}/{of}"));
+            has_failed |= matches!(code, 1 | 3);
+            prop_assert!(shard == of || matches!(project.merge("").0, 1 | 3), "a shard is missing");
+        }
+        prop_assert_eq!(has_failed, matches!(expected.0, 1 | 3));
+        prop_assert_eq!(&counts(in_every_format(|format| project.merge(format))), &expected);
+        project.fuzz("whole", &format!("--seeds {seeds}"));
+        prop_assert_eq!(project.read("whole/latest/summary.json"), project.read("merged/latest/summary.json"));
+        prop_assert_eq!(project.read("whole/latest/summary.md").contains("PASSED fake"), expected.0 == 0);
+        let fuzz = in_every_format(|format| project.fuzz("whole", &format!("--seeds {seeds} --resume {format}")));
+        prop_assert_eq!(&counts(fuzz), &expected);
+    }
+
+    #[test]
+    fn more_seeds_scenarios_and_skips_never_hide_a_failure(first in "x-[ps][vuld][pse]{4}", more in vec(name(), 3)) {
+        let project = Project::new("results-monotonic", &[first]);
+        let mut worst = 3;
+        for (seeds, name) in [2, 4, 6].into_iter().zip(more) {
+            let (code, _) = project.call(&format!("run @/scenarios --seeds {seeds}"));
+            prop_assert!(code == worst || code == 1, "exit {} after {}", code, worst);
+            worst = code;
+            project.add(&name);
+        }
+    }
+}
+
+#[test]
+fn a_skipped_seed_does_not_switch_off_an_expectation_over_all_seeds() {
+    let project = Project::new("results-pooled", &["a-nns", "b-ppp"]);
+    assert_eq!(in_every_format(|format| project.call(&format!("run @/scenarios --seeds 3 {format}"))).0, 3);
+    for shard in 1..=2 {
+        let (code, text) = project.fuzz(&format!("shards/{shard}"), &format!("--seeds 3 --shard {shard}/2"));
+        assert!(code == 0 && text.contains("1 expectation over all seeds not checked"), "{text}");
+    }
+    let (code, result) = in_every_format(|format| project.merge(format));
+    assert_eq!((code, &result["notes"][0]), (3, &json!("skipped 1 run of a-nns: not seed 3")));
+}
+
+#[test]
+fn an_interrupted_or_incomplete_campaign_passes_in_no_format() {
+    let mut project = Project::new("results-incomplete", &["a-p"]);
+    project.fuzz("shards/1", "--seeds 6 --shard 1/2");
+    let (code, result) = in_every_format(|format| project.merge(format));
+    assert_eq!(
+        (code, &result["status"], &result["runs"]["interrupted"]),
+        (3, &json!("incomplete"), &json!(3))
+    );
+    project.stop = true.into();
+    assert_eq!(in_every_format(|format| project.call(&format!("run @/scenarios {format}"))).0, 130);
+    assert_eq!(in_every_format(|format| project.fuzz("timed", &format!("--for 9m {format}"))).0, 130);
+}
+
+#[test]
+fn a_closed_pipe_does_not_hide_a_later_failure() {
+    let unmet = CALM.replace(r#""leader_within": "2s""#, r#""leader_within": "1ms""#);
+    let slow = CALM.replace("\"3s\"", "\"5m\"");
+    let folder = folder_with("results-pipe", &[("a.json", CALM), ("b.json", &slow), ("c.json", &unmet)]);
+    let mut child = process(&["run", text(&folder), "-j1"]).stdout(Stdio::piped()).spawn().unwrap();
+    drop(child.stdout.take());
+    assert_eq!(child.wait().unwrap().code(), Some(3));
+}
+
+#[test]
+fn the_default_system_is_named_too() {
+    for command in ["run", "why"] {
+        assert!(stdout(&whitewater(&[command, "election/first-leader", "-q"])).contains("built-in Raft"));
+    }
+}

@@ -1,0 +1,74 @@
+//! Lists of available choices, such as scenarios and systems, as tables and as JSON.
+
+use crate::encoding::tagged::{Tagged, document as json, json_line};
+use crate::text::format::{padded, printable};
+use crate::text::styled::{Page, Style};
+use serde::Serialize;
+use unicode_width::UnicodeWidthStr;
+
+/// An entry of a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Item {
+    /// The name to use in files and arguments.
+    pub name: String,
+    /// The name to show to people, if it differs.
+    #[serde(skip)]
+    pub shown: String,
+    /// The path of its file.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub file: String,
+    /// A short remark, such as a class, a section of the paper or a version.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub remark: String,
+    /// A description.
+    pub about: String,
+    /// An example of how to write it in a scenario.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub example: String,
+}
+
+impl Item {
+    fn shown(&self) -> &str {
+        if self.shown.is_empty() { &self.name } else { &self.shown }
+    }
+}
+
+/// The value of `format` in this JSON.
+const FORMAT: &str = "whitewater/list";
+
+/// The version of this format.
+const VERSION: u32 = 1;
+
+/// The entries as text, one on each line. An example has a line of its own.
+#[must_use]
+pub fn table(items: &[Item]) -> Page {
+    let width = |text: fn(&Item) -> &str| items.iter().map(|item| text(item).width()).max().unwrap_or(0);
+    let (names, remarks) = (width(Item::shown), width(|item| &item.remark));
+    let mut page = Page::new();
+    for item in items {
+        let Item { remark, about, example, .. } = item;
+        page.add(Style::Strong, padded(item.shown(), names));
+        if remarks > 0 {
+            page.add(Style::Dim, format!("  {}", padded(remark, remarks)));
+        }
+        page.plain(format!("  {}", printable(about))).end_line();
+        if !example.is_empty() {
+            page.add(Style::Dim, format!("{:names$}  {example}", "")).end_line();
+        }
+    }
+    page
+}
+
+/// The entries as one JSON document.
+#[must_use]
+pub fn document(topic: &str, items: &[Item]) -> String {
+    let value = serde_json::json!({ "format": FORMAT, "version": VERSION, "topic": topic, "items": items });
+    json(&value)
+}
+
+/// The entries as lines of JSON.
+#[must_use]
+pub fn json_lines(items: &[Item]) -> String {
+    let line = |item| json_line(&Tagged { format: FORMAT, version: VERSION, line: "item", rest: item });
+    items.iter().map(line).collect()
+}

@@ -1,0 +1,9 @@
+//! The output of the other subcommands, one module each.
+
+pub mod check;
+pub mod debugger;
+pub mod explore;
+pub mod list;
+pub mod replay;
+pub mod schema;
+pub mod zoo;

@@ -1,0 +1,4 @@
+//! Reads and writes client histories.
+
+pub mod read;
+pub mod write;

@@ -1,0 +1,8 @@
+//! The results of `run`, `fuzz` and `merge`, independent of the output format.
+
+pub(crate) mod failure_kinds;
+pub mod identity;
+pub mod merge;
+pub mod record;
+pub(crate) mod status;
+pub mod test_report;

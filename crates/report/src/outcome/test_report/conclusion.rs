@@ -1,0 +1,182 @@
+//! The conclusion that every format shows: the status, the system, the counts of runs, and what was not checked.
+
+use crate::outcome::test_report::{Status, TestReport};
+use crate::sections::failure_groups::Fate;
+use crate::sections::totals::Tally;
+use crate::subject::Tested;
+use crate::text::format::{counted, grouped};
+use crate::text::styled::{Page, Style};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use whitewater_campaign::shard::Shard;
+use whitewater_campaign::summary::{Standing, Summary};
+use whitewater_sim::expectations::JUDGE_DECIDES;
+
+/// The conclusion of a command. In JSON it is the field `result`.
+#[derive(Debug, Serialize)]
+pub(crate) struct Conclusion {
+    status: &'static str,
+    systems: BTreeSet<String>,
+    runs: RunCounts,
+    /// The result as one line.
+    pub(crate) text: String,
+    /// What was not checked.
+    pub(crate) notes: Vec<String>,
+}
+
+/// Each requested run is in exactly one of the first five counts.
+#[derive(Debug, Serialize)]
+struct RunCounts {
+    passed: u64,
+    failed: u64,
+    undecided: u64,
+    skipped: u64,
+    interrupted: u64,
+    /// Runs whose cluster did not have to recover. Their other checks passed or failed as usual.
+    excused: u64,
+}
+
+/// A sum that stops at the largest number that JSON readers accept.
+fn sum(counts: impl Iterator<Item = u128>) -> u64 {
+    u64::try_from(counts.fold(0, u128::saturating_add)).unwrap_or(u64::MAX)
+}
+
+/// The text for a count, unless it is 0.
+fn unless_zero(count: u64, text: impl FnOnce(u64) -> String) -> Option<String> {
+    (count > 0).then(|| text(count))
+}
+
+impl TestReport {
+    /// The last lines of the text output: the scenarios, what was not checked, and the result.
+    #[must_use]
+    pub fn closing_lines(&self) -> Page {
+        let Conclusion { text, notes, .. } = self.conclusion();
+        let mut page = Tally::of(&self.record.summaries).line();
+        for note in notes {
+            page.plain("  ").add(Style::Notice, "note: ").plain(note).end_line();
+        }
+        let style = if self.status() == Status::Passed { Style::Good } else { Style::Bad };
+        page.plain("  ").add(style, text).end_line();
+        page
+    }
+
+    pub(crate) fn conclusion(&self) -> Conclusion {
+        let (status, runs, tested) = (self.status(), self.run_counts(), self.tested());
+        let mut names: Vec<String> = tested.iter().map(Tested::to_string).collect();
+        names.extend((self.scope != Shard::WHOLE).then(|| format!("shard {}", self.scope)));
+        let mut text = format!("{} {}: {}", status.label(), names.join(", "), runs.text());
+        self.remarks(&runs).for_each(|remark| text += &format!("; {remark}"));
+        let systems = tested.into_iter().map(|tested| tested.system).collect();
+        Conclusion { status: status.name(), systems, runs, text, notes: self.notes() }
+    }
+
+    /// The systems that ran, or were to run if nothing did. A bug is named if all scenarios of its system have it.
+    fn tested(&self) -> Vec<Tested> {
+        let nothing_ran = self.total(|summary| summary.totals.runs) == 0;
+        let ran =
+            self.record.results().into_iter().filter(|(_, summary)| nothing_ran || summary.totals.runs > 0);
+        let mut all: Vec<Tested> = Vec::new();
+        for tested in ran.map(|(subject, _)| subject.tested()) {
+            match all.iter_mut().find(|known| known.system == tested.system) {
+                Some(known) if known.bug != tested.bug => known.bug = None,
+                Some(_) => {}
+                None => all.push(tested),
+            }
+        }
+        all
+    }
+
+    fn total(&self, count: impl Fn(&Summary) -> u64) -> u64 {
+        sum(self.record.summaries.iter().map(|summary| count(summary).into()))
+    }
+
+    fn run_counts(&self) -> RunCounts {
+        let undecided =
+            self.total(|summary| summary.missed_by.get(JUDGE_DECIDES).map_or(0, |found| found.runs));
+        let hung = self.record.hung.len() as u64;
+        let not_passed = self.total(|summary| summary.violated.saturating_add(summary.unmet));
+        RunCounts {
+            passed: self.total(|summary| summary.held),
+            failed: not_passed.saturating_add(hung).saturating_sub(undecided),
+            undecided,
+            skipped: sum(self.skipped.iter().copied()),
+            interrupted: sum(self.unfinished()).saturating_sub(hung),
+            excused: self.total(|summary| summary.totals.impossible),
+        }
+    }
+
+    /// What the result depends on besides the counts of runs.
+    fn remarks(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
+        let pooled = |summary: &Summary| {
+            (summary.never_met().count() + summary.bounded().filter(|(_, bound)| !bound.held).count()) as u64
+        };
+        let expected = |summary: &Summary| {
+            u64::from(
+                summary.standing() == Standing::Held
+                    && (!summary.found.is_empty() || summary.totals.stalled > 0),
+            )
+        };
+        let saved = self.record.still_violated().count() as u64;
+        let remarks = [
+            unless_zero(runs.excused, |n| format!("liveness excused in {}", counted(n, "run"))),
+            unless_zero(self.total(|summary| summary.differing), |n| counted(n, "nondeterministic run")),
+            unless_zero(self.total(pooled), |n| {
+                format!("{} over all seeds not met", counted(n, "expectation"))
+            }),
+            unless_zero(self.total(expected), |n| {
+                format!("{} passed by showing an expected violation", counted(n, "scenario"))
+            }),
+            unless_zero(saved, |n| format!("{} reproduced", counted(n, "saved failure"))),
+            self.shortfall().map(|shortfall| shortfall.facts.concat()),
+        ];
+        remarks.into_iter().flatten()
+    }
+
+    /// What was not checked. A scenario that was skipped as a whole has its own line already.
+    fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for ((subject, summary), &skipped) in self.record.results().into_iter().zip(&self.skipped) {
+            let why = summary.refused.iter().filter(|_| summary.standing() != Standing::Refused);
+            notes.extend(
+                why.map(|why| format!("skipped {} of {}: {why}", counted(skipped, "run"), subject.name)),
+            );
+        }
+        notes.extend(self.record.timed.then(|| "only seeds that started within --for were run".to_owned()));
+        let waived = self.record.summaries.iter().flat_map(|summary| &summary.waived);
+        let waived: BTreeSet<&str> = waived.map(|property| property.name()).collect();
+        if !waived.is_empty() {
+            notes.push(format!(
+                "not checked, because the system waives it: {}",
+                Vec::from_iter(waived).join(", ")
+            ));
+        }
+        let when = if self.scope == Shard::WHOLE { "a complete run of several seeds" } else { "`merge`" };
+        notes.extend(unless_zero(self.total(unjudged), |n| {
+            format!("{} over all seeds not checked: that takes {when}", counted(n, "expectation"))
+        }));
+        let saved = self.record.earlier.iter().filter(|one| matches!(one.fate, Fate::Refused(_)));
+        notes.extend(unless_zero(saved.count() as u64, |n| {
+            format!("skipped {}", counted(n, "saved failure"))
+        }));
+        notes
+    }
+}
+
+/// The number of expectations over all seeds that these runs neither meet nor miss.
+fn unjudged(summary: &Summary) -> u64 {
+    let pooled = summary.expectations.iter().filter(|((place, _), _)| !summary.bounds.contains_key(place));
+    let unseen = pooled.filter(|(_, counts)| counts.over_seeds && counts.met == 0).count();
+    (unseen - summary.never_met().count() + summary.bounds.len() - summary.bounded().count()) as u64
+}
+
+impl RunCounts {
+    fn text(&self) -> String {
+        let mut text = format!("{} passed, {} failed", counted(self.passed, "run"), grouped(self.failed));
+        for (count, what) in
+            [(self.undecided, "undecided"), (self.skipped, "skipped"), (self.interrupted, "unfinished")]
+        {
+            text.extend(unless_zero(count, |count| format!(", {} {what}", grouped(count))));
+        }
+        text
+    }
+}

@@ -1,0 +1,116 @@
+//! Derives the result of `run`, `fuzz` and `merge` from the runs that happened.
+//!
+//! The exit code and every output format take the result from [`TestReport`], so they cannot disagree.
+
+mod conclusion;
+mod problems;
+
+pub use crate::outcome::status::Status;
+pub(crate) use conclusion::Conclusion;
+
+use crate::outcome::identity::Identity;
+use crate::outcome::record::{Record, Shards};
+use crate::sections::totals::Tally;
+use crate::subject::Subject;
+use std::collections::BTreeMap;
+use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::shard::Shard;
+use whitewater_campaign::summary::Summary;
+
+/// The results of a command, with everything that decides whether it passed.
+#[derive(Clone, Debug)]
+pub struct TestReport {
+    /// The results of the runs.
+    pub record: Record,
+    /// Whether the command was stopped, or has not finished yet.
+    pub interrupted: bool,
+    /// What ties these results to their campaign. Only shards and checkpoints have it.
+    pub identity: Option<Identity>,
+    /// For saved failures, by file name: which run reproduces it, or which runs passed.
+    pub evidence: BTreeMap<String, String>,
+    /// For each scenario, the number of seeds that the system refused.
+    pub(crate) skipped: Vec<u128>,
+    /// The share of the campaign that the command had to cover.
+    pub(crate) scope: Shard,
+}
+
+impl TestReport {
+    /// The report on these results. Each subject has the seeds that were requested.
+    #[must_use]
+    pub fn new(mut record: Record) -> Self {
+        let scope = record.shards.only().unwrap_or(Shard::WHOLE);
+        let skipped = |(subject, summary): (&Subject, &mut Summary)| {
+            // A scenario that is refused as a whole has no count of its own: none of its seeds was tried.
+            if summary.refused.is_some() && summary.skipped_of(subject.seeds) == 0 {
+                summary.skip_runs(scope.count(subject.seeds).saturating_sub(summary.totals.runs.into()));
+            }
+            summary.skipped_of(subject.seeds)
+        };
+        let skipped = record.subjects.iter().zip(&mut record.summaries).map(skipped).collect();
+        Self::counted(record, skipped)
+    }
+
+    /// The report on scenarios that were run without a campaign folder.
+    #[must_use]
+    pub fn of_scenarios(subjects: Vec<Subject>, summaries: Vec<Summary>) -> Self {
+        let (groups, earlier, hung) = Default::default();
+        let shards = Shards::one(Shard::WHOLE);
+        Self::new(Record { subjects, summaries, groups, earlier, hung, shards, named: 0, timed: false })
+    }
+
+    /// The report on results whose skipped runs are known.
+    pub(crate) fn counted(record: Record, skipped: Vec<u128>) -> Self {
+        let scope = record.shards.only().unwrap_or(Shard::WHOLE);
+        Self { record, interrupted: false, identity: None, evidence: BTreeMap::new(), skipped, scope }
+    }
+
+    /// Limits a campaign with a time limit to the seeds that it started, given for each scenario. Every scenario that
+    /// the system supports still needs one run.
+    pub fn limit_to(&mut self, started: impl IntoIterator<Item = Option<SeedRange>>) {
+        let Record { subjects, summaries, .. } = &mut self.record;
+        let scenarios = subjects.iter_mut().zip(summaries).zip(&mut self.skipped);
+        for (((subject, summary), skipped), started) in scenarios.zip(started) {
+            (summary.wanted, *skipped) = match started {
+                Some(seeds) => (self.scope.count(seeds).saturating_sub(*skipped), *skipped),
+                None if summary.refused.is_some() => (0, 0),
+                None => (self.scope.count(subject.seeds).min(1), 0),
+            };
+            subject.seeds = started.unwrap_or(SeedRange::one(subject.seeds.first()));
+        }
+    }
+
+    /// The overall result.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let of_scenarios = Status::of_scenarios(&Tally::of(&self.record.summaries));
+        self.problems().iter().map(|problem| problem.status).fold(of_scenarios, Status::max)
+    }
+
+    /// For each scenario, the runs in the scope of the command that were neither finished nor skipped.
+    pub(crate) fn unfinished(&self) -> impl Iterator<Item = u128> {
+        self.record.results().into_iter().zip(&self.skipped).map(|((subject, summary), &skipped)| {
+            let due = match self.record.timed || self.scope == Shard::WHOLE {
+                true => summary.wanted,
+                false => self.scope.count(subject.seeds).saturating_sub(skipped),
+            };
+            due.saturating_sub(summary.totals.runs.into())
+        })
+    }
+}
+
+impl From<Record> for TestReport {
+    /// The report on a finished record. If it had a time limit, its subjects have the seeds that it reached.
+    fn from(record: Record) -> Self {
+        if !record.timed {
+            return Self::new(record);
+        }
+        let skipped = vec![0; record.subjects.len()];
+        let mut report = Self::counted(record, skipped);
+        for (subject, summary) in report.record.subjects.iter().zip(&mut report.record.summaries) {
+            if summary.totals.runs == 0 {
+                summary.wanted = report.scope.count(subject.seeds).min(summary.refused.is_none().into());
+            }
+        }
+        report
+    }
+}

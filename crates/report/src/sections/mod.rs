@@ -1,0 +1,12 @@
+//! The parts of a report about one scenario.
+
+pub mod admin_requests;
+pub mod explanation;
+pub mod failure;
+pub mod failure_groups;
+pub(crate) mod headline;
+pub(crate) mod measures;
+pub mod scenario;
+pub mod scenario_line;
+pub mod shrunk;
+pub mod totals;

@@ -1,0 +1,121 @@
+//! The line of a scenario in a report: its result, its name, and how much happened in its runs.
+
+use crate::subject::Subject;
+use crate::text::format::{counted, grouped, padded};
+use crate::text::styled::{Flow, Page, Style};
+use unicode_width::UnicodeWidthStr;
+use whitewater_campaign::summary::{Standing, Summary};
+use whitewater_check::markers::Marker;
+use whitewater_sim::plan::Expect;
+
+/// The widths of the columns that depend on the requested scenarios.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Columns {
+    name: usize,
+    seeds: usize,
+}
+
+impl Columns {
+    /// Makes the columns wide enough for all of these scenarios.
+    #[must_use]
+    pub fn of<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> Self {
+        subjects.into_iter().fold(Self { name: 0, seeds: 0 }, |widest, subject| Self {
+            name: widest.name.max(subject.name.width()),
+            seeds: widest.seeds.max(subject.seeds().width()),
+        })
+    }
+
+    /// The line of a scenario.
+    #[must_use]
+    pub fn line(self, subject: &Subject, summary: &Summary) -> Page {
+        let (style, sign) = sign(summary.standing());
+        let mut page = Page::new();
+        page.plain("  ").add(style, sign).plain(" ").plain(padded(&subject.name, self.name));
+        if let (Some(why), Standing::Refused) = (&summary.refused, summary.standing()) {
+            page.plain("  ").add(Style::Notice, why).end_line();
+            return page;
+        }
+        let totals = &summary.totals;
+        let leaders = totals.markers.count(Marker::LeaderElected);
+        page.plain(format!("  {:>9}", nodes(summary.nodes)));
+        page.plain(format!("  {:<1$}", subject.seeds(), self.seeds));
+        for (width, number, noun) in [
+            (16, totals.steps, "step"),
+            (13, leaders, "leader"),
+            (12, totals.faults, "fault"),
+            (15, totals.commits, "commit"),
+        ] {
+            page.flowing(Style::Plain, Flow::Spare, column(width, number, noun));
+        }
+        if let Some((style, remark)) = remark(subject, summary) {
+            let flow = if style == Style::Good { Flow::Spare } else { Flow::Words };
+            page.flowing(style, flow, format!("  {remark}"));
+        }
+        page.end_line();
+        page
+    }
+}
+
+/// A number and its noun, aligned so that the numbers of all lines end at the same column.
+fn column(width: usize, number: u64, noun: &str) -> String {
+    let end = if number == 1 { " " } else { "" };
+    format!("  {:>width$}", counted(number, noun) + end)
+}
+
+/// The mark at the start of the line.
+fn sign(standing: Standing) -> (Style, &'static str) {
+    match standing {
+        Standing::Held => (Style::Good, "ok  "),
+        Standing::Unmet | Standing::Violated | Standing::Differs => (Style::Bad, "x   "),
+        Standing::Refused => (Style::Notice, "skip"),
+        Standing::Unfinished => (Style::Notice, "part"),
+    }
+}
+
+fn nodes((fewest, most): (u8, u8)) -> String {
+    match fewest == most {
+        true => counted(fewest, "node"),
+        // No run is done.
+        false if fewest > most => counted(0_u8, "node"),
+        false => format!("{fewest}-{most} nodes"),
+    }
+}
+
+/// A remark about a scenario that did not simply hold.
+fn remark(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
+    let of_runs = |count: u64, what: &str| match summary.wanted {
+        1 => what.to_owned(),
+        _ => format!("{what} in {} of {}", grouped(count), counted(summary.totals.runs, "run")),
+    };
+    match summary.standing() {
+        Standing::Violated => Some((Style::Bad, of_runs(summary.violated, "violated"))),
+        Standing::Differs => Some((Style::Bad, of_runs(summary.differing, "nondeterministic"))),
+        Standing::Unmet if summary.unmet > 0 => Some((Style::Bad, of_runs(summary.unmet, "not as expected"))),
+        Standing::Unmet if summary.never_met().next().is_some() => {
+            Some((Style::Bad, "something expected was never seen".to_owned()))
+        }
+        Standing::Unmet => Some((Style::Bad, "a bound was not kept".to_owned())),
+        Standing::Unfinished => {
+            let (done, wanted) = (grouped(summary.totals.runs), counted(summary.wanted, "run"));
+            Some((Style::Notice, format!("{done} of {wanted} done")))
+        }
+        Standing::Held if summary.totals.impossible > 0 => {
+            let excuse =
+                summary.only.as_ref().and_then(|verdict| verdict.excuse()).unwrap_or("liveness excused");
+            Some((Style::Notice, of_runs(summary.totals.impossible, excuse)))
+        }
+        Standing::Held if summary.wanted < subject.seeds.count() => {
+            Some((Style::Notice, format!("{} of these seeds ran", grouped(summary.totals.runs))))
+        }
+        Standing::Held => expected_violation(subject).map(|text| (Style::Good, text)),
+        Standing::Refused => None,
+    }
+}
+
+fn expected_violation(subject: &Subject) -> Option<String> {
+    let plan = subject.scenario.plan(subject.seeds.first());
+    let violated =
+        |expect: &Expect| if let Expect::Violates(property) = expect { Some(*property) } else { None };
+    let property = plan.expect.iter().find_map(violated)?;
+    Some(format!("violates {}, as expected", property.name()))
+}

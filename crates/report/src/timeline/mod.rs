@@ -1,0 +1,13 @@
+//! Renders the trace of one run as text and as JSON events.
+
+pub(crate) mod actions;
+pub(crate) mod describe;
+pub(crate) mod event_fields;
+pub mod events;
+pub(crate) mod excerpt;
+pub mod messages;
+pub(crate) mod node_states;
+#[cfg(test)]
+pub(crate) mod sample_records;
+pub mod slice;
+pub mod text;

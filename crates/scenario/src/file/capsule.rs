@@ -1,0 +1,162 @@
+//! The record of a capsule: what a run of its scenario found.
+
+use crate::duration::{Shown, Time};
+use crate::file::names::PropertyName;
+use crate::syntax::json::Json;
+use schemars::JsonSchema;
+use serde::de::{self, Deserialize, Deserializer, Visitor};
+use std::fmt;
+use whitewater_check::property::Property;
+use whitewater_check::types::Nanos;
+
+/// What a run of this very scenario found: a capsule's record.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "an object with `property`, `step` and `digest`")]
+pub struct Found {
+    /// The property that was violated.
+    #[serde(deserialize_with = "property")]
+    #[schemars(with = "PropertyName")]
+    pub property: Property,
+    /// The step that showed it, counted from 1.
+    #[schemars(extend("minimum" = 1, "maximum" = u32::MAX))]
+    pub step: u64,
+    /// When that was, in virtual time.
+    #[serde(default, deserialize_with = "time")]
+    #[schemars(with = "Option<Time>")]
+    pub time: Option<Nanos>,
+    /// The digest of the run, in hexadecimal.
+    #[serde(deserialize_with = "digest")]
+    #[schemars(with = "String", extend("pattern" = "^0x[0-9a-fA-F]{1,16}$"))]
+    pub digest: u64,
+    /// The version of the program that found it.
+    #[schemars(extend("pattern" = "^[0-9]+\\.[0-9]+\\.[0-9]+([-+][0-9A-Za-z.+-]+)?$"))]
+    pub version: Option<String>,
+    /// The system on which it was found.
+    #[schemars(extend("pattern" = "\\S"))]
+    pub system: Option<String>,
+    /// The facts that contradict each other.
+    #[serde(default)]
+    pub facts: Vec<String>,
+    /// The digest ladder, in base64.
+    #[schemars(extend("pattern" = "^[A-Za-z0-9+/]*={0,2}$"))]
+    pub ladder: Option<String>,
+    /// The run before it was minimised.
+    pub shrunk_from: Option<ShrunkFrom>,
+}
+
+/// The run that a capsule was made of before it was made smaller.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "an object with `scenario`, `seed`, `steps`, `faults` and `nodes`")]
+pub struct ShrunkFrom {
+    /// The scenario's name.
+    pub scenario: String,
+    /// The seed.
+    pub seed: u64,
+    /// The step that showed the violation.
+    #[schemars(extend("maximum" = u32::MAX))]
+    pub steps: u64,
+    /// How many faults were done to the cluster before it.
+    #[schemars(extend("maximum" = u32::MAX))]
+    pub faults: u64,
+    /// How many nodes there were.
+    #[schemars(extend("minimum" = 1, "maximum" = 63))]
+    pub nodes: u64,
+}
+
+impl ShrunkFrom {
+    fn json(&self) -> Json {
+        let mut json = Json::Object(vec![("scenario".to_owned(), Json::text(&self.scenario))]);
+        let numbers =
+            [("seed", self.seed), ("steps", self.steps), ("faults", self.faults), ("nodes", self.nodes)];
+        numbers.into_iter().for_each(|(name, number)| json.push(name, Json::Leaf(number.to_string())));
+        json
+    }
+}
+
+impl Found {
+    /// How a fact about an unmet expectation begins.
+    pub const EXPECTED: &str = "expected ";
+
+    /// Returns true if the recorded failure is an unmet expectation of the scenario.
+    #[must_use]
+    pub fn is_unmet_expectation(&self) -> bool {
+        self.property == Property::Progress && self.facts.iter().any(|fact| fact.starts_with(Self::EXPECTED))
+    }
+
+    /// The record as JSON, for a file.
+    pub(crate) fn json(&self) -> Json {
+        let mut json = Json::Object(Vec::new());
+        json.push("property", Json::text(self.property.name()));
+        json.push("step", Json::Leaf(self.step.to_string()));
+        let optional = [
+            ("time", self.time.map(|time| Shown(time).to_string())),
+            ("digest", Some(format!("{:#018x}", self.digest))),
+            ("version", self.version.clone()),
+            ("system", self.system.clone()),
+        ];
+        for (name, value) in optional {
+            value.iter().for_each(|value| json.push(name, Json::text(value)));
+        }
+        self.shrunk_from.iter().for_each(|from| json.push("shrunk_from", from.json()));
+        if !self.facts.is_empty() {
+            json.push("facts", Json::List(self.facts.iter().map(|fact| Json::text(fact)).collect()));
+        }
+        self.ladder.iter().for_each(|ladder| json.push("ladder", Json::text(ladder)));
+        json
+    }
+}
+
+/// Returns true if a text is a version such as `1.2.3`, perhaps with a suffix.
+pub(crate) fn is_version(text: &str) -> bool {
+    let (numbers, word) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
+    let number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    let in_a_word = |byte: u8| byte.is_ascii_alphanumeric() || b".+-".contains(&byte);
+    numbers.split('.').count() == 3
+        && numbers.split('.').all(number)
+        && word.len() != 1
+        && word.bytes().all(in_a_word)
+}
+
+fn property<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Property, D::Error> {
+    PropertyName::deserialize(deserializer).map(|name| name.0)
+}
+
+fn time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Nanos>, D::Error> {
+    Option::<Time>::deserialize(deserializer).map(|time| time.map(|time| time.0))
+}
+
+fn digest<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    deserializer.deserialize_str(DigestVisitor)
+}
+
+struct DigestVisitor;
+
+impl Visitor<'_> for DigestVisitor {
+    type Value = u64;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a digest such as \"0x00c0ffee00c0ffee\"")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<u64, E> {
+        let digits = text.strip_prefix("0x").filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
+        let digest = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
+        let short = digest.filter(|_| text.len() <= "0x".len() + 16);
+        short.ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_have_three_numbers() {
+        for right in ["0.1.0", "10.20.30", "1.0.0-rc.1", "1.0.0+a-b"] {
+            assert!(is_version(right), "{right}");
+        }
+        for wrong in ["", "1", "1.0", "1.0.0.0", "1..0", "v1.0.0", "1.0.0-", "1.0.0 ", "1.0.x", "1.0.0-é"] {
+            assert!(!is_version(wrong), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Messages in a scenario file: `{"kind": "append_entries", "from": "n1", "to": ["n2", "n3"], "nth": 2}`.
+//!
+//! The kinds of the paper are in lower case. The name of another message begins with a capital letter, such as `PreVote`.
+
+use crate::duration::Time;
+use crate::file::draw::{Draw, Drawing};
+use crate::file::target::Aim;
+use crate::model::plan;
+use crate::syntax::path::Path;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
+use std::fmt;
+use whitewater_check::observe::{self, MessageName};
+
+/// Which messages an act is about. What is not said narrows nothing: `{}` is every message. A role is looked up once,
+/// when the act happens: `"from": "leader"` means this node from then on, even if it leads no longer.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "an object that describes messages; `{}` is all of them")]
+pub(crate) struct MessagePick {
+    /// Only messages of this kind.
+    pub(crate) kind: Option<MessageKind>,
+    /// Only messages from these nodes.
+    pub(crate) from: Option<Aim>,
+    /// Only messages to these nodes.
+    pub(crate) to: Option<Aim>,
+    /// Only messages of this term.
+    pub(crate) term: Option<Draw<u64>>,
+    /// Only the n-th of those that match, counted from 1; without it all of them.
+    pub(crate) nth: Option<Draw<u64>>,
+    /// Only the n-th of those that match, and all after it.
+    pub(crate) from_nth: Option<Draw<u64>>,
+}
+
+/// Which messages take how long, or their second copies. What is not said of the messages narrows nothing. A role is
+/// looked up once, when the act happens.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "an object with `takes` that describes messages")]
+pub(crate) struct Timed {
+    /// Only messages of this kind.
+    pub(crate) kind: Option<MessageKind>,
+    /// Only messages from these nodes.
+    pub(crate) from: Option<Aim>,
+    /// Only messages to these nodes.
+    pub(crate) to: Option<Aim>,
+    /// Only messages of this term.
+    pub(crate) term: Option<Draw<u64>>,
+    /// Only the n-th of those that match, counted from 1; without it all of them.
+    pub(crate) nth: Option<Draw<u64>>,
+    /// Only the n-th of those that match, and all after it.
+    pub(crate) from_nth: Option<Draw<u64>>,
+    /// How long the message takes.
+    pub(crate) takes: Draw<Time>,
+}
+
+impl Timed {
+    /// The messages that the act is about.
+    pub(crate) fn pick(&self) -> MessagePick {
+        let Self { kind, from, to, term, nth, from_nth, .. } = self.clone();
+        MessagePick { kind, from, to, term, nth, from_nth }
+    }
+}
+
+/// A kind of message: one of the paper's, or the name that the system gives its message.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MessageKind(observe::Kind);
+
+impl<'de> Deserialize<'de> for MessageKind {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_str(KindVisitor)
+    }
+}
+
+struct KindVisitor;
+
+impl Visitor<'_> for KindVisitor {
+    type Value = MessageKind;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a kind of message such as \"append_entries\"")
+    }
+
+    fn visit_str<E: de::Error>(self, word: &str) -> Result<MessageKind, E> {
+        if !MessageName::is_valid(word) {
+            return Kind::deserialize(word.into_deserializer()).map(|kind| MessageKind(kind.observed()));
+        }
+        let name = MessageName::new(word).map(observe::Kind::Named);
+        name.map(MessageKind)
+            .ok_or_else(|| E::custom("these are more names of messages than one process can use"))
+    }
+}
+
+/// A kind of message that the paper has.
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Kind {
+    /// A candidate asks for a vote.
+    RequestVote,
+    /// The answer to it.
+    RequestVoteReply,
+    /// A leader sends entries, or none as a heartbeat.
+    AppendEntries,
+    /// The answer to it, and to the next.
+    AppendEntriesReply,
+    /// A leader sends a snapshot in place of entries that it no longer has.
+    InstallSnapshot,
+}
+
+impl MessagePick {
+    /// The messages in one run, with the open values drawn.
+    pub(crate) fn resolve(&self, drawing: &mut Drawing, path: &Path<'_>) -> plan::Messages {
+        let mut number =
+            |name, draw: &Option<Draw<u64>>| draw.as_ref().map(|draw| drawing.value(&path.field(name), draw));
+        let whom = |aim: Option<Aim>| aim.map_or(plan::Target::All, |aim| aim.0);
+        let mut messages = plan::Messages::default();
+        (messages.kind, messages.term) = (self.kind.map(|kind| kind.0), number("term", &self.term));
+        (messages.from, messages.to) = (whom(self.from), whom(self.to));
+        messages.nth = match (number("nth", &self.nth), number("from_nth", &self.from_nth)) {
+            (Some(nth), _) => plan::Nth::Only(nth as u32),
+            (None, Some(nth)) => plan::Nth::From(nth as u32),
+            (None, None) => plan::Nth::Every,
+        };
+        messages
+    }
+
+    /// The act that does this to the messages.
+    pub(crate) fn act(&self, drawing: &mut Drawing, path: &Path<'_>, how: plan::Interference) -> plan::Act {
+        let messages = self.resolve(drawing, path);
+        match messages.pick() {
+            Some(pick) => plan::Act::Intercept(pick, how),
+            None => plan::Act::Traffic(plan::Traffic::Intercept(messages, how)),
+        }
+    }
+}
+
+impl Kind {
+    /// The name of a kind of message in a file; `None` for messages without a name.
+    pub(crate) fn name(kind: observe::Kind) -> Option<&'static str> {
+        match kind {
+            observe::Kind::RequestVote => Some("request_vote"),
+            observe::Kind::RequestVoteReply => Some("request_vote_reply"),
+            observe::Kind::AppendEntries => Some("append_entries"),
+            observe::Kind::AppendEntriesReply => Some("append_entries_reply"),
+            observe::Kind::InstallSnapshot => Some("install_snapshot"),
+            observe::Kind::Named(name) => Some(name.text()),
+            observe::Kind::Other => None,
+        }
+    }
+
+    fn observed(self) -> observe::Kind {
+        match self {
+            Self::RequestVote => observe::Kind::RequestVote,
+            Self::RequestVoteReply => observe::Kind::RequestVoteReply,
+            Self::AppendEntries => observe::Kind::AppendEntries,
+            Self::AppendEntriesReply => observe::Kind::AppendEntriesReply,
+            Self::InstallSnapshot => observe::Kind::InstallSnapshot,
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! The simulated network.
+
+pub(crate) mod intercept;
+pub(crate) mod network;
+pub(crate) mod payloads;

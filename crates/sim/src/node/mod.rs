@@ -1,0 +1,7 @@
+//! What the simulator provides to each node: process, disk, clock and state machine.
+
+pub(crate) mod clock;
+pub(crate) mod disk;
+pub(crate) mod process;
+pub(crate) mod state_machine;
+pub(crate) mod states;

@@ -1,0 +1,211 @@
+//! The events of a trace, with named fields.
+
+use crate::contract_types::Transferred;
+use crate::plan::Direction;
+use crate::record::decoded::message::{Payload, TracedMessage};
+use crate::record::decoded::partition::Partition;
+use crate::record::trace::DiskState;
+use std::fmt;
+use whitewater_check::membership::Membership;
+use whitewater_check::observe::Role;
+use whitewater_check::types::{Command, Index, NodeId};
+
+/// What a record says. Its time, step, cause and node are fields of the record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum TraceEvent {
+    /// The process started with a log up to `last_index`, of which a snapshot covers up to `snapshot_index`.
+    Started { term: u32, last_index: u32, snapshot_index: u32 },
+    /// The election timer fired.
+    ElectionTimeout,
+    /// The interval timer fired, or the numbered `timer` of the system.
+    Interval { timer: Option<u32> },
+    /// A message arrived.
+    Received { message: TracedMessage },
+    /// A message was sent.
+    Sent { message: TracedMessage },
+    /// An outgoing message was lost at random.
+    Lost { message: TracedMessage },
+    /// An outgoing message was lost because its link was cut.
+    Cut { message: TracedMessage },
+    /// An incoming message was lost because its link was cut while it was in flight.
+    Severed { message: TracedMessage },
+    /// An act dropped an outgoing message.
+    Dropped { message: TracedMessage },
+    /// An act held an outgoing message.
+    Held { message: TracedMessage },
+    /// An incoming message was lost because the process was down.
+    Missed { message: TracedMessage },
+    /// A write, not yet durable, of a `term` (0 if unchanged) and of `entries` that replace the log `from`
+    /// an index on. With an index and no entries, it truncates the log.
+    Wrote { term: u32, from: Option<u32>, entries: u32 },
+    /// A write, not yet durable, of a snapshot up to `last_index` with the state after index `applied`.
+    WroteSnapshot { last_term: u32, last_index: u32, applied: u32 },
+    /// A snapshot up to `last_index` restored the state after index `applied`.
+    Restored { last_index: u32, applied: u32 },
+    /// A blocking sync started.
+    Syncing,
+    /// This number of written `records` became durable.
+    Synced { records: u32 },
+    /// An asynchronous sync finished.
+    Durable,
+    /// The entry at `index` was applied.
+    Applied { index: u32, request: Option<RequestId> },
+    /// A request arrived.
+    Requested { request: RequestId },
+    /// The node answered a request that was committed or read at `index`.
+    Replied { request: RequestId, index: u32 },
+    /// The node refused a request.
+    Refused { request: RequestId },
+    /// A client sent a request for the first time.
+    Asked { request: RequestId },
+    /// A client retried a request.
+    AskedAgain { request: RequestId },
+    /// A request was lost.
+    RequestLost { request: RequestId },
+    /// The answer to a request was lost.
+    AnswerLost { request: RequestId },
+    /// A client received the answer to a request.
+    Answered { request: RequestId },
+    /// The `role` or the `term` changed. The log ends at `last_index`.
+    Became { role: Role, term: u32, last_index: u32 },
+    /// The commit index rose `from` one index to `commit_index`, while the node was in `term`.
+    Committed { term: u32, from: u32, commit_index: u32 },
+    /// The log in memory, which ended at `from`, was truncated after `last_index`.
+    Truncated { last_index: u32, from: u32 },
+    /// The process crashed. The fields count its unsynced writes.
+    Crashed { survived: u32, lost: u32 },
+    /// A crash tore a write: of its `entries`, some are `readable`, the last one only in part.
+    Torn { readable: u32, entries: u32 },
+    /// The process was paused.
+    Paused,
+    /// The process resumed.
+    Resumed,
+    /// A write or a sync returned an error.
+    Failed,
+    /// The process stopped by itself.
+    Halted,
+    /// The process did not start, because its disk is damaged.
+    DidNotStart,
+    /// The disk changed to this `state`.
+    Disk { state: DiskState },
+    /// Messages of the node are held in this `direction`.
+    Clogged { direction: Direction },
+    /// They are no longer held.
+    Unclogged,
+    /// The clock runs at this rate, after a jump of `ahead_ms` if that is not 0.
+    ClockRate { parts_per_million: u32, ahead_ms: u32 },
+    /// Links were cut, in addition to those that already are.
+    Partitioned { partition: Partition },
+    /// A partition ended, and `remaining` others stay in force. `ended` is its position among those that
+    /// were in force, oldest first, or `None` if an act ended them all.
+    Healed { ended: Option<u32>, remaining: u32 },
+    /// This number of held `messages` was released.
+    Released { messages: u32 },
+    /// The act with this `number` in the timeline, counted from 1, was performed.
+    Act { number: u32 },
+    /// The settle phase began, with `remaining` standing partitions.
+    Settling { remaining: u32 },
+    /// An administrator asked the node to transfer leadership.
+    TransferAsked { to: NodeId },
+    /// The node reported the `outcome` of a leadership transfer.
+    TransferEnded { to: NodeId, outcome: Transferred },
+    /// An administrator asked for a membership change.
+    ChangeAsked { members: Membership },
+    /// The node committed a membership change.
+    MembersChanged { members: Membership },
+    /// The node refused a membership change.
+    ChangeRefused,
+    /// An administrator asked the node to take a snapshot.
+    SnapshotAsked,
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "each method selects the events that have a field")]
+impl TraceEvent {
+    /// The message that the event is about.
+    #[must_use]
+    pub fn message(self) -> Option<TracedMessage> {
+        match self {
+            Self::Received { message }
+            | Self::Sent { message }
+            | Self::Lost { message }
+            | Self::Cut { message }
+            | Self::Severed { message }
+            | Self::Dropped { message }
+            | Self::Held { message }
+            | Self::Missed { message } => Some(message),
+            _ => None,
+        }
+    }
+
+    /// The payload of that message.
+    #[must_use]
+    pub fn payload(self) -> Option<Payload> {
+        self.message().map(|message| message.payload)
+    }
+
+    /// The client request that the event is about.
+    #[must_use]
+    pub fn request(self) -> Option<RequestId> {
+        match self {
+            Self::Requested { request }
+            | Self::Refused { request }
+            | Self::Asked { request }
+            | Self::AskedAgain { request }
+            | Self::RequestLost { request }
+            | Self::AnswerLost { request }
+            | Self::Answered { request }
+            | Self::Replied { request, .. } => Some(request),
+            Self::Applied { request, .. } => request,
+            _ => None,
+        }
+    }
+
+    /// Returns true if the event is about the request with this command.
+    #[must_use]
+    pub fn is_about(self, command: Command) -> bool {
+        self.request()
+            .is_some_and(|id| id.client == command.client() + 1 && u64::from(id.serial) == command.serial())
+    }
+
+    /// The `index` or `last_index` of the event, or the last index that its message carries or acknowledges.
+    /// 0, the index before the first entry, for other events.
+    #[must_use]
+    pub fn log_index(self) -> Index {
+        match self {
+            Self::Applied { index, .. } | Self::Replied { index, .. } => index.into(),
+            Self::Started { last_index, .. }
+            | Self::WroteSnapshot { last_index, .. }
+            | Self::Restored { last_index, .. }
+            | Self::Became { last_index, .. }
+            | Self::Truncated { last_index, .. } => last_index.into(),
+            _ => self.payload().map_or(0, Payload::last_index),
+        }
+    }
+
+    /// For an event that ends partitions, how many stay in force.
+    #[must_use]
+    pub fn remaining_partitions(self) -> Option<u32> {
+        match self {
+            Self::Healed { remaining, .. } | Self::Settling { remaining } => Some(remaining),
+            _ => None,
+        }
+    }
+}
+
+/// Identifies a client request. Displayed as `c1#17`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub struct RequestId {
+    /// The client, counted from 1.
+    pub client: u32,
+    /// The number of the request among those of its client.
+    pub serial: u32,
+}
+
+impl fmt::Display for RequestId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "c{}#{}", self.client, self.serial)
+    }
+}

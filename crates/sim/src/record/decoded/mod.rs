@@ -1,0 +1,16 @@
+//! The typed view of a trace.
+//!
+//! A [`Record`](crate::record::trace::Record) packs its details into a few numbers, so that recording is cheap.
+//! [`Record::event`](crate::record::trace::Record::event) decodes them into a [`TraceEvent`] with named fields.
+//! [`LinkState`] follows those events to tell which links are cut when partitions overlap.
+
+mod decode;
+mod event;
+mod link_state;
+mod message;
+mod partition;
+
+pub use event::{RequestId, TraceEvent};
+pub use link_state::LinkState;
+pub use message::{Payload, TracedMessage};
+pub use partition::Partition;

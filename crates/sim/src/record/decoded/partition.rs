@@ -1,0 +1,114 @@
+//! A partition, and how it is packed into records.
+//!
+//! `a` and `b` hold the named nodes, `peer` the last node of the cluster, and `term` the group of each named
+//! node as one digit of a mixed-radix number: a node joins one of the groups so far or opens the next.
+//! Any grouping of 12 nodes fits. One that does not fit takes a record per group, which cuts the same links.
+
+use crate::net::network::{bridged, grouped, isolated, ring};
+use crate::plan::Direction;
+use crate::record::trace::{Detail, Record, Shape};
+use crate::text::nodes_of;
+use whitewater_check::types::NodeId;
+
+/// The bit of `term` that marks a further group of the partition in the previous record.
+const CONTINUES: u32 = 1 << 31;
+
+/// A fault that cuts links. Sets of nodes are bit sets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Partition {
+    /// Its shape.
+    pub shape: Shape,
+    /// The nodes that the shape names.
+    pub nodes: u64,
+    pub(super) continues: bool,
+    grouping: u32,
+    last_node: NodeId,
+}
+
+impl Partition {
+    /// The details of the records for a partition that names these disjoint groups.
+    pub(crate) fn encode(groups: &[u64], cluster_size: u8) -> Vec<Detail> {
+        let peer = NodeId(cluster_size - 1);
+        let detail = |nodes: u64, term: u32| Detail {
+            cause: 0,
+            peer,
+            term: term.into(),
+            a: nodes & 0xffff_ffff,
+            b: nodes >> 32,
+        };
+        let named = groups.iter().fold(0, |all, group| all | group);
+        if let Some(grouping) = pack(groups, named) {
+            return vec![detail(named, grouping)];
+        }
+        let marks = std::iter::once(0).chain(std::iter::repeat(CONTINUES));
+        groups.iter().zip(marks).map(|(group, mark)| detail(*group, mark)).collect()
+    }
+
+    pub(super) fn decode(shape: Shape, record: &Record) -> Self {
+        Self {
+            shape,
+            nodes: u64::from(record.b) << 32 | u64::from(record.a),
+            continues: record.term & CONTINUES != 0,
+            grouping: record.term & !CONTINUES,
+            last_node: record.peer,
+        }
+    }
+
+    /// The groups of [`Shape::Groups`], ordered by their first node, and then the group of the nodes that
+    /// are not named. Empty for other shapes.
+    #[must_use]
+    pub fn groups(&self) -> Vec<u64> {
+        let mut groups = Vec::new();
+        if self.shape != Shape::Groups {
+            return groups;
+        }
+        let mut digits = self.grouping as usize;
+        for node in nodes_of(self.nodes) {
+            let radix = groups.len() + 1;
+            match groups.get_mut(digits % radix) {
+                Some(group) => *group |= node.bit(),
+                None => groups.push(node.bit()),
+            }
+            digits /= radix;
+        }
+        groups.extend(Some(self.cluster() & !self.nodes).filter(|rest| *rest != 0));
+        groups
+    }
+
+    /// The links that it cuts, as sender and receiver.
+    pub fn cut_links(self) -> impl Iterator<Item = (NodeId, NodeId)> {
+        let (groups, cluster, size) = (self.groups(), self.cluster(), self.last_node.slot() + 1);
+        nodes_of(cluster).flat_map(move |from| {
+            let reached = match self.shape {
+                Shape::Isolated => isolated(self.nodes, Direction::Both)(from),
+                Shape::Deaf => isolated(self.nodes, Direction::In)(from),
+                Shape::Mute => isolated(self.nodes, Direction::Out)(from),
+                Shape::Groups => grouped(&groups)(from),
+                Shape::Bridge => bridged(nodes_of(self.nodes & cluster).next().unwrap_or(from), size)(from),
+                Shape::Ring => ring(size)(from),
+            };
+            nodes_of(cluster & !reached & !from.bit()).map(move |to| (from, to))
+        })
+    }
+
+    fn cluster(&self) -> u64 {
+        self.last_node.bit() | (self.last_node.bit() - 1)
+    }
+}
+
+/// The group of each named node as a number below [`CONTINUES`], if it fits.
+fn pack(groups: &[u64], named: u64) -> Option<u32> {
+    let mut opened: Vec<u64> = Vec::new();
+    let (mut number, mut weight) = (0_u32, 1_u32);
+    for node in nodes_of(named) {
+        let holds = |group: &u64| group & node.bit() != 0;
+        let count = opened.len();
+        let digit = opened.iter().position(holds).unwrap_or(count);
+        if digit == count {
+            opened.extend(groups.iter().copied().find(holds));
+        }
+        number = number.saturating_add(weight.saturating_mul(digit as u32));
+        weight = weight.saturating_mul(count as u32 + 1);
+    }
+    (number < CONTINUES).then_some(number)
+}

@@ -1,0 +1,9 @@
+//! What is recorded about a run.
+
+pub mod actions;
+pub mod admin_requests;
+pub mod contents;
+pub mod decoded;
+pub(crate) mod digest;
+pub(crate) mod gauges;
+pub mod trace;

@@ -1,0 +1,178 @@
+//! The timeline: the acts that a scenario lists, each due at a time or when a predicate becomes true.
+//!
+//! An act with a predicate begins to wait for it when the act before it has been done, or at the start if the scenario
+//! says so. An act whose target is a role waits until a node has that role.
+
+use crate::chance::{Key, Keys, Purpose};
+use crate::plan::{Act, Due, Plan};
+use crate::predicate::Aspects;
+use crate::queue::event::Scheduled;
+use crate::record::trace::What;
+use crate::replica::System;
+use crate::scenario::steers;
+use crate::world::World;
+use crate::world::expectations::span;
+use crate::world::faults::Sequel;
+use whitewater_check::types::Nanos;
+
+/// How far an act is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Progress {
+    /// Its time has not come, or the act before it has not been done.
+    Ahead,
+    /// It waits for its predicate.
+    Armed,
+    /// It is due, but no node fits its target yet.
+    Waiting,
+    /// It has been done.
+    Done,
+}
+
+/// The state of a plan's timeline.
+#[derive(Debug)]
+pub(crate) struct Timeline {
+    key: Key,
+    progress: Vec<Progress>,
+    /// How many acts wait for something that any step may change.
+    restless: usize,
+    /// How to undo the acts that stay in force when the cluster settles.
+    pub standing: Vec<Sequel>,
+}
+
+impl Timeline {
+    /// The timeline of a run.
+    pub(crate) fn new(plan: &Plan, keys: &Keys) -> Self {
+        let key = keys.key(Purpose::Timeline, 0);
+        let mut timeline = Self {
+            key,
+            progress: vec![Progress::Ahead; plan.timeline.len()],
+            restless: 0,
+            standing: Vec::new(),
+        };
+        for number in 0..plan.timeline.len() {
+            if number == 0 || matches!(plan.timeline[number].due, Due::Whenever(..)) {
+                timeline.arm(plan, number);
+            }
+        }
+        timeline
+    }
+
+    /// The acts that are due at a fixed time, with that time.
+    pub(crate) fn fixed(&self, plan: &Plan) -> Vec<(u32, Nanos)> {
+        let due = |(number, act): (usize, &crate::plan::TimelineAct)| match act.due {
+            Due::At(time) => Some((number as u32, time)),
+            Due::When(..) | Due::Whenever(..) => None,
+        };
+        plan.timeline.iter().enumerate().filter_map(due).collect()
+    }
+
+    /// The acts that were not done: each with its number, counted from 1, its note, and the reason.
+    pub(crate) fn undone(&self, plan: &Plan) -> Vec<String> {
+        let undone = (0..plan.timeline.len()).filter(|&place| self.progress[place] != Progress::Done);
+        let told = |place: usize| {
+            let note = plan.timeline[place].note.as_ref();
+            let note = note.map_or_else(String::new, |note| format!(" (\"{}\")", note.replace(steers, " ")));
+            format!("act {}{note} {}", place + 1, self.lacks(plan, place))
+        };
+        undone.map(told).collect()
+    }
+
+    /// Why an act was not done.
+    fn lacks(&self, plan: &Plan, place: usize) -> String {
+        let is_next = place == 0 || self.progress[place - 1] == Progress::Done;
+        match (&plan.timeline[place].due, self.progress[place]) {
+            (_, Progress::Waiting) if matches!(plan.timeline[place].act, Act::Administer(..)) => {
+                "was due, and there was nobody to ask, or nothing to ask for".to_owned()
+            }
+            (_, Progress::Waiting) => "was due, and there was nothing to do it to".to_owned(),
+            (Due::When(predicate, _) | Due::Whenever(predicate, _), Progress::Armed) => {
+                format!("waited for `{predicate}` until faults ended")
+            }
+            (Due::When(..), _) if !is_next => format!("waited for act {place}"),
+            (Due::When(predicate, after) | Due::Whenever(predicate, after), _) => {
+                format!("came due too late, {} after `{predicate}`", span(*after))
+            }
+            (Due::At(time), _) => format!("came due too late, at {}", span(*time)),
+        }
+    }
+
+    /// Lets an act with a predicate wait for it.
+    fn arm(&mut self, plan: &Plan, number: usize) {
+        if plan.timeline[number].due.condition().is_some() {
+            self.set(number, Progress::Armed);
+        }
+    }
+
+    /// Notes that an act has been done. The next one may have waited for that.
+    fn done(&mut self, plan: &Plan, number: usize) {
+        self.set(number, Progress::Done);
+        if plan.timeline.get(number + 1).is_some_and(|act| matches!(act.due, Due::When(..))) {
+            self.arm(plan, number + 1);
+        }
+    }
+
+    fn set(&mut self, number: usize, progress: Progress) {
+        let restless = |progress| matches!(progress, Progress::Armed | Progress::Waiting);
+        self.restless -= usize::from(restless(self.progress[number]));
+        self.restless += usize::from(restless(progress));
+        self.progress[number] = progress;
+    }
+}
+
+impl<S: System> World<S> {
+    /// Does an act of the timeline that is due, unless the settle phase has begun.
+    pub(crate) fn timeline_act(&mut self, number: u32) {
+        if self.settle.is_some() {
+            return;
+        }
+        let number = number as usize;
+        let act = self.plan.timeline[number].clone();
+        let luck = self.timeline.key.subkey(number as u64);
+        let Some(sequel) = self.perform(&act.act, act.lasts, luck) else {
+            self.environment.news = Aspects::ALL;
+            return self.timeline.set(number, Progress::Waiting);
+        };
+        if act.standing {
+            self.timeline.standing.push(sequel);
+        }
+        self.environment.note_cluster(What::Act, number as u64 + 1, 0);
+        self.timeline.done(&self.plan, number);
+        self.environment.news = Aspects::ALL;
+        self.watch();
+    }
+
+    /// Schedules the acts whose predicate or target has come true with the last step.
+    pub(crate) fn watch_timeline(&mut self) {
+        if self.timeline.restless == 0 || self.settle.is_some() {
+            return;
+        }
+        for number in 0..self.plan.timeline.len() {
+            match self.timeline.progress[number] {
+                Progress::Armed => self.watch_armed(number),
+                Progress::Waiting => self.watch_waiting(number),
+                Progress::Ahead | Progress::Done => {}
+            }
+        }
+    }
+
+    fn watch_armed(&mut self, number: usize) {
+        let Some((predicate, after)) = self.plan.timeline[number].due.condition() else { return };
+        if predicate.holds(&self.view()) {
+            self.timeline.set(number, Progress::Ahead);
+            self.environment.schedule(after, Scheduled::Act(number as u32));
+        }
+    }
+
+    fn watch_waiting(&mut self, number: usize) {
+        let luck = self.timeline.key.subkey(number as u64);
+        let act = &self.plan.timeline[number].act;
+        let fits = match act.target() {
+            Some(target) => self.pick(target, luck).is_some() && self.can_be_asked_for(act),
+            None => matches!(act, Act::Traffic(_)) && self.can_be_directed(act, luck),
+        };
+        if fits {
+            self.timeline.set(number, Progress::Ahead);
+            self.environment.schedule(0, Scheduled::Act(number as u32));
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Decides whether an injected fault excuses a cluster that did not settle.
+//!
+//! An excuse names a fault that is still in force and that accounts for what the cluster failed to do.
+
+use crate::replica::System;
+use crate::text::{names, nodes_of};
+use crate::world::World;
+use crate::world::faults::nemesis::Wipe;
+use whitewater_check::membership::Membership;
+use whitewater_check::observe::Observe;
+use whitewater_check::types::{Nanos, NodeId, Term};
+
+/// When each node last handled a message from each other node. Recorded only while a cluster settles under
+/// standing faults.
+#[derive(Debug, Default)]
+pub(crate) struct LastHeard(Vec<[Option<Nanos>; NodeId::MAX]>);
+
+impl LastHeard {
+    pub(crate) fn recording(nodes: u8) -> Self {
+        Self(vec![[None; NodeId::MAX]; usize::from(nodes)])
+    }
+
+    #[inline(always)]
+    pub(crate) fn note(&mut self, from: NodeId, to: NodeId, now: Nanos) {
+        if let Some(times) = self.0.get_mut(to.slot()) {
+            times[from.slot()] = Some(now);
+        }
+    }
+
+    fn get(&self, from: NodeId, to: NodeId) -> Option<Nanos> {
+        self.0.get(to.slot())?[from.slot()]
+    }
+}
+
+impl<S: System> World<S> {
+    /// Why Raft does not guarantee that the cluster settles, if it does not.
+    pub(crate) fn find_excuse(&self) -> Option<String> {
+        let faults = self.remaining_faults().join(", ");
+        if faults.is_empty() {
+            return self.lost_data();
+        }
+        self.no_quorum(&faults).or_else(|| self.obstructing_leader(&faults)).or_else(|| self.lost_data())
+    }
+
+    fn no_quorum(&self, faults: &str) -> Option<String> {
+        let healthy = self.healthy();
+        if self.quorum_among(healthy) != 0 || self.unchallenged_leader().is_some() {
+            return None;
+        }
+        let committed = self.roster.committed.members();
+        let mut needed = vec![voters(committed)];
+        for members in nodes_of(healthy).filter_map(|node| self.configurations_of(node)).flatten().map(voters)
+        {
+            if !needed.contains(&members) {
+                needed.push(members);
+            }
+        }
+        Some(match &needed[..] {
+            [only] => format!("no quorum of {only} is healthy and fully connected: {faults}"),
+            all => format!(
+                "no node with an up-to-date log has a healthy, fully connected quorum during the membership \
+                 change ({}): {faults}",
+                all.join(", ")
+            ),
+        })
+    }
+
+    /// The healthy node that has led throughout this stage, linked to a healthy quorum. It needs neither an
+    /// election nor links between its followers.
+    pub(crate) fn unchallenged_leader(&self) -> Option<NodeId> {
+        let (leader, _) = self.settle?.first_leader.filter(|first| Some(*first) == self.leader_and_term())?;
+        (self.fault_of(leader).is_none() && self.can_commit_with(leader, self.healthy())).then_some(leader)
+    }
+
+    /// A leader that a fault keeps from committing, and whose heartbeats prevent its replacement.
+    fn obstructing_leader(&self, faults: &str) -> Option<String> {
+        let leader = self.leader().filter(|leader| self.suppresses_elections(*leader))?;
+        let prevents = "its heartbeats keep the others from electing a new leader";
+        if self.can_commit_with(leader, self.healthy() | leader.bit()) {
+            let fault = self.fault_of(leader).filter(|_| !self.is_probe_answered())?;
+            return Some(format!("leader {leader} {fault}, and {prevents}"));
+        }
+        (!self.has_check_quorum(leader)).then(|| {
+            format!(
+                "leader {leader} is not connected to a healthy quorum ({faults}), and {prevents}; only a \
+                 leader with CheckQuorum steps down then (thesis §6.2)"
+            )
+        })
+    }
+
+    /// Returns true if every quorum that could replace `leader` includes a node that still follows it. Such a
+    /// node starts no election, and may ignore candidates (thesis §4.2.3).
+    fn suppresses_elections(&self, leader: NodeId) -> bool {
+        let (environment, healthy) = (&self.environment, self.healthy());
+        let term = |node: NodeId| environment.looks[node.slot()].term;
+        let obeys = |node: NodeId| {
+            let timeout =
+                environment.processes[node.slot()].clock.takes(self.plan.timing.election_timeout_max);
+            let heard = self.last_heard.get(leader, node);
+            heard.is_some_and(|time| environment.now - time <= timeout) && term(node) <= term(leader)
+        };
+        let following = healthy & self.node_set(obeys);
+        following != 0 && self.quorum_among(healthy & !following & !leader.bit()) == 0
+    }
+
+    fn has_check_quorum(&self, node: NodeId) -> bool {
+        self.plan.system.of_node(node).options.get("check_quorum").is_some_and(|value| *value != 0)
+            || self.replicas[node.slot()].as_ref().and_then(Observe::leads_unheard).is_some()
+    }
+
+    /// A wipe excuses only what depends on the lost log.
+    fn lost_data(&self) -> Option<String> {
+        let healthy = self.healthy();
+        let Some((leader, term)) = self.leader_and_term() else {
+            // An empty node can vote, but it no longer knows a configuration that came from the log.
+            let wiped = self.wiped_since(0);
+            let is_needed = self.roster.founders.is_some() && self.quorum_among(healthy & !wiped) == 0;
+            return (wiped != 0 && is_needed).then(|| {
+                format!(
+                    "a wipe erased the log and configuration of {}, and the others are no quorum",
+                    names(wiped)
+                )
+            });
+        };
+        // A leader's matchIndex never decreases (figure 2), but a later leader starts from 0.
+        let wiped = self.wiped_since(term);
+        let is_cause = match self.is_probe_answered() {
+            true => self.lagging(leader) != 0 && self.lagging(leader) & !wiped == 0,
+            false => self.can_commit_with(leader, healthy) && !self.can_commit_with(leader, healthy & !wiped),
+        };
+        is_cause.then(|| {
+            let (wiped, obstacle) = (names(wiped), self.obstacle());
+            format!(
+                "a wipe erased the log of {wiped}, and a leader need not resend acknowledged entries; \
+                 {obstacle}"
+            )
+        })
+    }
+
+    /// The healthy nodes that were wiped in `term` or later, and whose logs are still shorter than before.
+    fn wiped_since(&self, term: Term) -> u64 {
+        let matters = |wipe: &&Wipe| {
+            wipe.term >= term
+                && self.environment.processes[wipe.node.slot()].disk.last_index() < wipe.last_index
+        };
+        self.nemesis.wipes.iter().filter(matters).fold(0, |set, wipe| set | wipe.node.bit()) & self.healthy()
+    }
+}
+
+fn voters(members: Membership) -> String {
+    match members.is_joint() {
+        true => format!("joint voters {{{}}} and {{{}}}", names(members.outgoing), names(members.voters)),
+        false => format!("voters {{{}}}", names(members.voters)),
+    }
+}

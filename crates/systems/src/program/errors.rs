@@ -1,0 +1,55 @@
+//! Says what is wrong with an answer: the place in it, what was expected, and what may have been meant.
+
+use crate::program::protocol::is_object;
+use serde::Deserialize;
+use std::panic::resume_unwind;
+use whitewater_sim::culprit::Blame;
+use whitewater_sim::predicate::nearest;
+
+/// The longest part of a line that is quoted.
+pub(super) const QUOTED: usize = 200;
+
+/// Ends the step of a node because of what the program did. The world turns that into a finding, as the panic of a system in
+/// Rust, but without a place in this crate.
+pub(super) fn blame(why: String) -> ! {
+    resume_unwind(Box::new(Blame(why)))
+}
+
+/// Reads an answer.
+///
+/// # Errors
+///
+/// If the line is not an answer. The text says why, and what to do.
+pub(super) fn understood<'a, T: Deserialize<'a>>(line: &'a str) -> Result<T, String> {
+    serde_json::from_str(line).map_err(|_| wrong::<T>(line))
+}
+
+#[cold]
+fn wrong<'a, T: Deserialize<'a>>(line: &'a str) -> String {
+    let quoted: String = line.trim().chars().take(QUOTED).collect();
+    if !is_object(line) {
+        return format!(
+            "the program printed a line that is not an answer: `{quoted}`; print to standard error instead"
+        );
+    }
+    let mut reader = serde_json::Deserializer::from_str(line);
+    let Err(error) = serde_path_to_error::deserialize::<_, T>(&mut reader) else {
+        return format!("the answer goes on after its end: `{quoted}`");
+    };
+    let (path, mut why) = (error.path().to_string(), error.into_inner().to_string());
+    if let Some((reason, _)) = why.split_once(" at line ") {
+        why = reason.to_owned();
+    }
+    let place = if path == "." { String::new() } else { format!(" at `{path}`") };
+    if let Some((unknown, near)) = meant(&why) {
+        why = format!("`{unknown}` is unknown; did you mean `{near}`?");
+    }
+    format!("the answer is wrong{place}: {why}\n        {quoted}")
+}
+
+/// An unknown word, and the one that may have been meant. The reader names the unknown one first, and then those that it knows.
+fn meant(why: &str) -> Option<(&str, &str)> {
+    let mut words = why.starts_with("unknown").then(|| why.split('`').skip(1).step_by(2))?;
+    let unknown = words.next()?;
+    nearest(unknown, words).map(|near| (unknown, near))
+}

@@ -1,0 +1,372 @@
+//! The lines that go to a program and come back from it, as `languages/README.md` describes them.
+
+use schemars::JsonSchema;
+use schemars::generate::SchemaSettings;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use whitewater_check::types::{Index, Nanos, Term};
+
+/// A line that goes to the program. Nodes count from 1.
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Line<'a> {
+    Hello {
+        protocol: u32,
+    },
+    Run {},
+    Start(Start<'a>),
+    Timer {
+        node: u8,
+        now: Nanos,
+        timer: Timer,
+    },
+    Message {
+        node: u8,
+        now: Nanos,
+        from: u8,
+        #[schemars(with = "serde_json::Value")]
+        message: &'a RawValue,
+    },
+    Request {
+        node: u8,
+        now: Nanos,
+        command: String,
+        read_only: bool,
+    },
+    Durable {
+        node: u8,
+        now: Nanos,
+        token: u64,
+    },
+    DiskFailed {
+        node: u8,
+        now: Nanos,
+    },
+    Reconnected {
+        node: u8,
+        now: Nanos,
+        peer: u8,
+    },
+    Transfer {
+        node: u8,
+        now: Nanos,
+        to: u8,
+    },
+    ChangeMembers {
+        node: u8,
+        now: Nanos,
+        members: Members,
+    },
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct Start<'a> {
+    pub(super) node: u8,
+    pub(super) now: Nanos,
+    pub(super) voters: u8,
+    pub(super) heartbeat: Nanos,
+    pub(super) election_timeout: [Nanos; 2],
+    pub(super) luck: u64,
+    pub(super) options: &'a BTreeMap<String, u64>,
+    pub(super) term: Term,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) vote: Option<u8>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) snapshot: Option<Snapshot<'a>>,
+    pub(super) log: Vec<Entry<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) kept: Option<&'a str>,
+}
+
+/// A timer: one of the two that every node has, or a number.
+#[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected \"election\", \"interval\" or a number from 0 to 255")]
+pub(super) enum Timer {
+    Known(KnownTimer),
+    Numbered(u8),
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum KnownTimer {
+    Election,
+    Interval,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Entry<'a> {
+    pub(super) term: Term,
+    #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
+    pub(super) command: Option<Cow<'a, str>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) members: Option<Members>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Snapshot<'a> {
+    pub(super) last_index: Index,
+    pub(super) last_term: Term,
+    /// The name that the program gave to the state.
+    #[serde(borrow)]
+    pub(super) state: Cow<'a, str>,
+}
+
+/// A configuration. Without `outgoing` it is not joint.
+#[derive(Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Members {
+    pub(super) voters: Vec<u8>,
+    #[serde(default)]
+    pub(super) outgoing: Vec<u8>,
+    #[serde(default)]
+    pub(super) learners: Vec<u8>,
+}
+
+/// The answer to `hello`.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Hello {
+    pub(super) name: String,
+    #[serde(default)]
+    pub(super) version: String,
+    #[serde(default)]
+    pub(super) options: Vec<String>,
+    #[serde(default)]
+    pub(super) transfer: bool,
+    #[serde(default)]
+    pub(super) leases: bool,
+}
+
+/// The answer to every other event.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Answer<'a> {
+    #[serde(borrow, default)]
+    pub(super) effects: Vec<Effect<'a>>,
+    #[serde(borrow)]
+    pub(super) state: Option<State<'a>>,
+    pub(super) progress: Option<Vec<Option<[Index; 2]>>>,
+    pub(super) panic: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Effect<'a> {
+    #[serde(borrow)]
+    Write(Record<'a>),
+    Sync,
+    SyncAsync(u64),
+    #[serde(borrow)]
+    Send(Sent<'a>),
+    SetElectionTimer,
+    SetIntervalTimer(Nanos),
+    SetTimer((u8, Nanos)),
+    CancelTimer(Timer),
+    #[serde(borrow)]
+    Apply(Applied<'a>),
+    #[serde(borrow)]
+    Reply(Replied<'a>),
+    #[serde(borrow)]
+    Refuse(Refused<'a>),
+    #[serde(borrow)]
+    Answer(Cow<'a, str>),
+    #[serde(borrow)]
+    Capture(Cow<'a, str>),
+    #[serde(borrow)]
+    Restore(Snapshot<'a>),
+    #[serde(borrow)]
+    Keep(Cow<'a, str>),
+    Halt,
+    Transferred(Transferred),
+    MembersChanged(Members),
+    ChangeRefused,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Record<'a> {
+    pub(super) term: Option<Term>,
+    pub(super) vote: Option<u8>,
+    #[serde(borrow)]
+    pub(super) snapshot: Option<Snapshot<'a>>,
+    pub(super) from: Option<Index>,
+    #[serde(borrow, default)]
+    pub(super) entries: Vec<Entry<'a>>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Sent<'a> {
+    pub(super) to: u8,
+    #[serde(borrow)]
+    pub(super) kind: Cow<'a, str>,
+    pub(super) term: Option<Term>,
+    pub(super) granted: Option<bool>,
+    pub(super) acknowledged: Option<Index>,
+    pub(super) commit_index: Option<Index>,
+    #[serde(default)]
+    pub(super) prev_log_index: Index,
+    #[serde(default)]
+    pub(super) entries: u32,
+    /// What it says is between the nodes.
+    #[serde(borrow)]
+    #[schemars(with = "serde_json::Value")]
+    pub(super) message: &'a RawValue,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Applied<'a> {
+    pub(super) from: Index,
+    #[serde(borrow)]
+    pub(super) commands: Vec<Option<Cow<'a, str>>>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Replied<'a> {
+    #[serde(borrow)]
+    pub(super) command: Cow<'a, str>,
+    pub(super) index: Index,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Refused<'a> {
+    #[serde(borrow)]
+    pub(super) command: Cow<'a, str>,
+    pub(super) leader: Option<u8>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Transferred {
+    pub(super) to: u8,
+    pub(super) outcome: Outcome,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Outcome {
+    Done,
+    GaveUp,
+    Refused,
+}
+
+/// What a node looks like after a step.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct State<'a> {
+    pub(super) role: Role,
+    pub(super) term: Term,
+    pub(super) commit_index: Index,
+    pub(super) last_applied: Index,
+    /// How long a leader leads on without a majority, if it promises to step down.
+    pub(super) leads_unheard: Option<Nanos>,
+    #[serde(borrow)]
+    pub(super) log: Option<Tail<'a>>,
+    pub(super) members: Option<Members>,
+}
+
+#[derive(Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Role {
+    Follower,
+    Candidate,
+    Leader,
+}
+
+/// The end of a log in memory.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Tail<'a> {
+    pub(super) from: Index,
+    #[serde(borrow)]
+    pub(super) entries: Vec<Entry<'a>>,
+}
+
+/// Any line, in either direction.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "only its schema is used")]
+enum AnyLine<'a> {
+    Event(Line<'a>),
+    AnswerToHello(Hello),
+    Answer(Answer<'a>),
+}
+
+/// The JSON Schema of a line.
+#[must_use]
+pub fn schema() -> String {
+    let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<AnyLine<'_>>();
+    format!("{:#}\n", schema.to_value())
+}
+
+/// Returns true if a line is a JSON object, so that it is meant as an answer.
+pub(super) fn is_object(line: &str) -> bool {
+    line.trim_start().starts_with('{') && serde_json::from_str::<IgnoredAny>(line).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::program::PAGE;
+    use crate::program::errors::understood;
+
+    /// The lines of the session on the page, those that begin with this mark.
+    fn session(mark: &str) -> Vec<&'static str> {
+        PAGE.lines().filter_map(|line| line.strip_prefix(mark)).collect()
+    }
+
+    #[test]
+    fn the_page_shows_events_as_they_are_sent() {
+        let message = session("    > ")[5]
+            .split_once("\"message\":{\"node\"")
+            .and_then(|(_, rest)| rest.split_once("\"message\":"));
+        let message: &RawValue =
+            serde_json::from_str(message.unwrap().1.strip_suffix("}}").unwrap()).unwrap();
+        let start = Start {
+            node: 1,
+            now: 0,
+            voters: 3,
+            heartbeat: 50_000_000,
+            election_timeout: [150_000_000, 300_000_000],
+            luck: 7,
+            options: &BTreeMap::new(),
+            term: 0,
+            vote: None,
+            snapshot: None,
+            log: Vec::new(),
+            kept: None,
+        };
+        let timer = Timer::Known(KnownTimer::Election);
+        let lines = [
+            Line::Hello { protocol: 1 },
+            Line::Run {},
+            Line::Hello { protocol: 1 },
+            Line::Start(start),
+            Line::Timer { node: 1, now: 212_000_000, timer },
+            Line::Message { node: 1, now: 219_000_000, from: 2, message },
+        ];
+        let lines = lines.map(|line| serde_json::to_string(&line).unwrap());
+        assert_eq!(session("    > "), lines);
+    }
+
+    #[test]
+    fn the_page_shows_answers_that_are_understood() {
+        let answers = session("    < ");
+        assert_eq!(understood::<Hello>(answers[0]).unwrap().name, "my-raft");
+        let effects = |line: &&str| understood::<Answer<'_>>(line).unwrap().effects.len();
+        assert_eq!(understood::<Hello>(answers[2]).unwrap().version, "0.1");
+        assert_eq!(answers[3..].iter().map(effects).collect::<Vec<_>>(), [1, 4, 3]);
+        let examples = PAGE.split('`').filter(|code| code.starts_with("{\"") && !code.contains("..."));
+        let effects = examples.filter(|code| !code.starts_with("{\"panic") && !code.starts_with("{\"voters"));
+        let wrong: Vec<String> = effects.filter_map(|code| understood::<Effect<'_>>(code).err()).collect();
+        assert!(wrong.is_empty(), "{wrong:#?}");
+    }
+}
