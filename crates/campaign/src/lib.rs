@@ -1,27 +1,17 @@
 //! Runs many scenarios with many seeds on all cores, and everything that works on such runs: shrinking, capsules,
 //! explanations and the debugger.
 //!
-//! | task | module |
+//! | module | job |
 //! |---|---|
-//! | Choose seeds | [`seeds`] |
-//! | Combine a scenario, its seeds and the user's changes | [`batch`] |
-//! | Find out if a system accepts a scenario | [`fit`] |
-//! | Run a fixed number of seeds on many threads | [`mod@run`] |
-//! | Run a campaign that can go on without an end, and write capsules | [`fuzz`], [`turns`] |
-//! | Try every schedule of a small cluster | [`mod@explore`] |
-//! | Divide seeds among machines | [`shard`] |
-//! | Write a failing run to a file | [`capsule`], [`failure`] |
-//! | Run a plan twice and compare | [`twice`] |
-//! | Summarise many verdicts | [`summary`] |
-//! | Replay a capsule and compare | [`replay`] |
-//! | Make a failing run smaller | [`mod@shrink`] |
-//! | Go through a run forward and back | [`debug`] |
-//! | Record every moment of a run | [`mod@film`] |
-//! | Explain a violation, and check that explanations are true | [`mod@why`], [`truth`] |
-//! | Group failures of the same kind | [`group`], [`trail`] |
-//! | Run a campaign in a test | [`mod@assert`] |
-//! | Write files that are complete or absent | [`whole`] |
-//! | Measure how many seeds it takes to find a planted bug, and how small its run can be | [`zoo`], `scan`, [`mod@smallest`] |
+//! | `jobs` | what to run: a [`batch`] of [`seeds`], and its [`shard`] |
+//! | `runner` | running on many threads: [`mod@run`], [`fuzz`], their [`summary`], and [`mod@assert`] for tests |
+//! | `failures` | a [`group`] of failures, its [`capsule`] and its [`replay`] |
+//! | [`mod@shrink`] | shrinking a failing run |
+//! | [`mod@why`], `causes` | explaining a violation |
+//! | [`recording`], [`debug`] | every moment of a run, and the debugger |
+//! | [`mod@explore`] | every schedule of a small cluster |
+//! | `planted_bugs` | how well the bugs of the [`zoo`] are found, shrunk and explained |
+//! | [`atomic_file`] | writing files atomically |
 //!
 //! A summary does not depend on the number of threads or the order in which runs end: every value in it is a sum, a
 //! minimum or maximum, or belongs to a seed.

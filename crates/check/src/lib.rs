@@ -52,14 +52,14 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `ids.rs` | a 64-bit id for a whole log prefix |
-//! | `logs.rs` | each node's log in memory and on disk, as ids, and how far the two agree |
-//! | `commits.rs` | the log that the cluster has committed |
+//! | `state/prefix_ids.rs` | a 64-bit id for a whole log prefix |
+//! | `state/logs.rs` | each node's log in memory and on disk, as ids, and how far the two agree |
+//! | `state/commits.rs` | the log that the cluster has committed |
 //! | [`history`] | what clients asked for, what they were answered, and where in the log it took effect |
-//! | `model.rs` | the value of every key at every log index |
-//! | `seen.rs` | an observation of a node together with the one before it |
-//! | [`membership`], `quorums.rs` | who counts in a quorum, and at which node |
-//! | `by_term.rs` | a table by term that stays small even if terms are huge |
+//! | `state/model.rs` | the value of every key at every log index |
+//! | `state/observations.rs` | an observation of a node together with the one before it |
+//! | [`membership`], `state/quorums.rs` | who counts in a quorum, and at which node |
+//! | `state/by_term.rs` | a table by term that stays small even if terms are huge |
 //!
 //! `coverage.rs` counts [`markers`]: events that show whether a run without findings tested anything.
 //!

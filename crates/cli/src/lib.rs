@@ -11,27 +11,14 @@
 //! }
 //! ```
 //!
-//! | part | modules |
+//! | module | job |
 //! |---|---|
-//! | The command line | `args`, `choices` |
-//! | Finding and reading scenarios, and reporting errors in them | `files`, `kind`, `load`, `values`, `trouble` |
-//! | `run` | `rows`, `run`, `printer`, `exports` |
-//! | `replay` and its debugger | `replay`, `debug`, `complete` |
-//! | `why`; `shrink` | `why`; `shrink` |
-//! | `report`, `export` | `report`, `export`, `filmed` |
-//! | Selecting one run of a file, for these five commands | `one` |
-//! | `fuzz` | `fuzz`, `hunt`, `campaign_state`, `earlier`, `rerun`, `identity`, `resume` |
-//! | `merge` | `merge` |
-//! | `explore` | `explore` |
-//! | Printing the results of a campaign | `told` |
-//! | The folder of campaigns | `folder`, `campaign_files`, `capsule_store`, `journal` |
-//! | `zoo` | `zoo` |
-//! | `judge` | `judge` |
-//! | `check`, `new`, `init`, `list` | `check`, `conform`, `new`, `init`, `list`, `faults` |
-//! | `schema`, `completions` | `write` |
-//! | Available systems, and `--program` | `systems`, `program` |
-//! | Output and progress | `output`, `terminal`, `place`, `progress`, `github` |
-//! | Exit codes, signals and panics | [`exit`], `interrupt`, `panics` |
+//! | `args` | the command line |
+//! | `commands` | one module for each subcommand |
+//! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
+//! | `program` | the process of an external program |
+//! | `output` | the terminal, progress, GitHub Actions and the report folder |
+//! | [`exit`], `interrupt`, `panics` | exit codes, signals and panics |
 //!
 //! Only this crate prints to the terminal and reads the real time.
 

@@ -1,17 +1,18 @@
 //! The scenario language: a scenario file and a seed give the plan that a simulated world runs.
 //!
-//! | module | what it holds |
+//! | module | job |
 //! |---|---|
-//! | [`scenario`] | reads a file and reports every mistake in it; writes files |
-//! | [`plan`] | what a world runs: the cluster, its surroundings, acts and expectations, with nothing left open |
-//! | [`single`] | options and bugs of single nodes |
-//! | `act`, [`family`] | what can be done to the cluster, and the kinds of faults |
+//! | [`scenario`] | the entry point: parses a file and reports every error in it |
+//! | `syntax` | encodings, JSON5, positions, `--set` and diagnostics |
+//! | `file` | the types of a file, its JSON Schema, and drawing a plan from it |
+//! | `validate` | errors in the meaning of a file, and warnings |
+//! | `write` | from a plan back to a file |
+//! | `model` | the [`plan`] that a world runs, and its actions |
 //! | [`predicate`] | conditions on the cluster, such as `count(leaders) > 1` |
+//! | `random` | addressed random numbers, and distributions of times |
 //! | [`measure`] | what can be measured, and histograms of the values |
-//! | [`duration`], [`distribution`], `quantiles` | times as text, and distributions of times in whole numbers |
-//! | [`text`] | times, rates and sets of nodes as people read them |
-//! | [`chance`] | random numbers, each with an address |
-//! | [`ladder`] | the digests after the steps of a run, as a capsule keeps them |
+//! | [`duration`], [`text`] | times, rates and sets of nodes as text |
+//! | [`ladder`] | the digests after each step, as a capsule stores them |
 
 pub mod duration;
 mod file;

@@ -6,17 +6,17 @@
 //! | a step | module |
 //! |---|---|
 //! | 1. the world takes the next event | `queue` |
-//! | 2. and gives it to a node, or puts it into the node's inbox | `world`, `process` |
+//! | 2. and gives it to a node, or puts it into the node's inbox | `world`, `node::process` |
 //! | 3. the node answers with effects | [`replica`], [`effects`] |
-//! | 4. which change its disk, its state machine and its timers, and answer clients | `environment`, `disk`, `states`, `machine`, `clock`, `clients` |
-//! | 5. or send messages, unless the network loses them | `environment::flight`, `network`, `intercept`, `payloads` |
-//! | 6. the checks look at the node, and what happened is recorded | `world`, `environment::step`, [`trace`], `digest` |
+//! | 4. which change its disk, its state machine and its timers, and answer clients | `environment`, `node`, `clients` |
+//! | 5. or send messages, unless the network loses them | `environment::flight`, `net` |
+//! | 6. the checks look at the node, and what happened is recorded | `world`, `environment::step`, `record` |
 //!
 //! | beside the steps | module |
 //! |---|---|
-//! | faults: from the timeline, at random, and what each of them does | `world::timeline`, `world::nemesis`, `world::faults`, `world::mishaps` |
-//! | what an administrator asks nodes for | `world::orders`, [`administered`] |
-//! | the end of a run, when the cluster has to recover | `world::settle` |
+//! | faults: from the timeline, at random, and what each of them does | `world::faults` |
+//! | what an administrator asks nodes for | `world::admin_requests`, [`administered`] |
+//! | the end of a run, when the cluster has to recover | `world::liveness` |
 //! | conditions that a scenario waits for, and expectations | `world::watch`, [`expectations`] |
 //! | schedules made of choices instead of luck | [`explore`] |
 //! | views of the cluster for explanations and the debugger | [`scene`], [`story`], [`contents`] |

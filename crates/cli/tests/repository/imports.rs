@@ -142,3 +142,14 @@ fn a_circle_between_nested_modules_is_found() {
     assert!(["use crate::a::b::y::Y;", "use crate::a::{d, b};", "super::b::f()"].into_iter().all(has_circle));
     assert!(!["use crate::a::A;", "use crate::b::B;"].into_iter().any(has_circle));
 }
+
+#[test]
+fn no_folder_has_more_than_25_source_files() {
+    let mut folders = vec![Path::new(ROOT).join("crates")];
+    while let Some(folder) = folders.pop() {
+        let (inner, files): (Vec<_>, Vec<_>) = entries(&folder).into_iter().partition(|path| path.is_dir());
+        let count = files.iter().filter(|file| file.extension().is_some_and(|end| end == "rs")).count();
+        assert!(count <= 25, "{} has {count} source files", folder.display());
+        folders.extend(inner);
+    }
+}

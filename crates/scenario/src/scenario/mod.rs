@@ -3,24 +3,6 @@
 //! A file is JSON with comments and trailing commas, or JSON5. [`Scenario::parse`] reads and checks it, and reports
 //! every mistake at its place. [`Scenario::plan`] draws the values that the file leaves open for one seed, and returns
 //! the [`Plan`] that the world runs. So one file can describe a single run or a whole campaign.
-//!
-//! | module | what it holds |
-//! |---|---|
-//! | `file` | the types of a file, with their defaults |
-//! | `draw`, `spread` | open values, and distributions with open values |
-//! | `clients`, `expect`, `act`, `message`, `system` | parts of a file that have a module of their own |
-//! | `duration`, `probability`, `rate`, `decimal`, `target`, `names`, `condition` | single values |
-//! | [`asked`] | what a scenario asks of its system, in parts |
-//! | [`encoding`], `json5` | from bytes to text, and from JSON5 to JSON |
-//! | `parse`, `tree`, `diagnostic` | from text to file, the places of all values, and how a mistake is shown |
-//! | `recover`, `mended` | repairs values with the wrong form, so that the rest can be checked |
-//! | [`set`], `patch` | settings from the command line, and how they are put into the text |
-//! | `check` | mistakes in the meaning of a file, and warnings |
-//! | `resolve` | from file and seed to plan |
-//! | `resolved`, `json` | from a plan back to its file, with nothing left open |
-//! | `written` | from any plan to a file |
-//! | [`found`] | the record of a capsule |
-//! | `schema` | the JSON Schema of files, for editors |
 
 pub mod asked;
 mod parse;
