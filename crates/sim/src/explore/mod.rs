@@ -17,10 +17,12 @@
 //! | fingerprints of nodes and messages | `observe` |
 //! | the history that nodes share | `ledger` |
 //! | random schedules | `sample` |
+//! | the environment in which nothing happens by itself | `model` |
 //! | a schedule as a scenario | `to_plan` |
 
 mod fingerprint;
 mod ledger;
+mod model;
 mod observe;
 mod sample;
 mod state;
@@ -239,7 +241,7 @@ impl<S: System> fmt::Debug for Exploration<S> {
 impl<S: System> Exploration<S> {
     /// Begins with a cluster whose nodes have just started.
     pub(crate) fn new(plan: &Plan, bounds: Bounds, grain: Grain) -> Result<Self, Unsupported> {
-        let known = Known::<S>::new(to_plan::laboratory(plan), bounds)?;
+        let known = Known::<S>::new(model::laboratory(plan), bounds)?;
         let first = known.first(bounds);
         let grain = if known.keeps_messages() { grain } else { Grain::Events };
         let (way, reached, sampled) = Default::default();

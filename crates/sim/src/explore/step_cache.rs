@@ -1,7 +1,7 @@
 //! What nodes are known to do: the steps that were tried, by the state of the node and what it handles.
 
+use crate::explore::model;
 use crate::explore::state::{Flying, State};
-use crate::explore::to_plan;
 use crate::explore::trial::{Step, Trial};
 use crate::explore::{Bounds, Choice, Grain, Happens, LAST_EFFECT, Table};
 use crate::plan::{MEMBERS, Plan};
@@ -232,5 +232,5 @@ impl<S: System> Known<S> {
 
 /// Returns true if a choice advances the clocks of a system that reads them.
 fn passes_time(choice: Choice, step: &Step) -> bool {
-    step.shared.reads_clock && to_plan::time_before(choice.happens).is_some()
+    step.shared.reads_clock && model::time_before(choice.happens).is_some()
 }

@@ -3,7 +3,7 @@
 use crate::environment::flight::Envelope;
 use crate::explore::ledger::{Ledger, Reached};
 use crate::explore::state::{Flying, Node, Shared, State};
-use crate::explore::{About, Bounds, Choice, Happens, LAST_EFFECT, fingerprint, observe, to_plan};
+use crate::explore::{About, Bounds, Choice, Happens, LAST_EFFECT, fingerprint, model, observe};
 use crate::plan::Plan;
 use crate::queue::event::Scheduled;
 use crate::record::trace::{Keep, What};
@@ -78,7 +78,7 @@ impl<S: System> Trial<S> {
         trial.begin();
         let records = trial.world().environment.trace.records();
         if records.iter().any(|record| matches!(record.what, What::Sent(_))) {
-            to_plan::delay_first_messages(&mut trial.world_mut().plan);
+            model::delay_first_messages(&mut trial.world_mut().plan);
             (trial.refusal, trial.program_failure) = (None, None);
             trial.begin();
         }
@@ -217,7 +217,7 @@ impl<S: System> Trial<S> {
             (_, About::Node(_)) => None,
         };
         self.attempt(|world| {
-            if let Some(time) = to_plan::time_before(happens) {
+            if let Some(time) = model::time_before(happens) {
                 world.nodes().for_each(|node| world.set_clock_ahead(node, time));
             }
             world.environment.processes[node.slot()].crash_after = effects_before_crash(crash_after);
@@ -225,7 +225,7 @@ impl<S: System> Trial<S> {
                 (_, Some(slot)) => world.arrive(slot),
                 (Happens::Timeout(_), _) => world.time_out(node),
                 (Happens::Heartbeat(_), _) => world.beat(node),
-                (Happens::Request(_), _) => world.ask_for(node, to_plan::CLIENT, to_plan::WRITE),
+                (Happens::Request(_), _) => world.ask_for(node, model::CLIENT, model::WRITE),
                 (Happens::Crash(_), _) => world.crash(node),
                 (Happens::Restart(_), _) => world.restart(node.bit()),
                 (Happens::Arrives(_) | Happens::CopyArrives(_), None) => {}
@@ -290,7 +290,7 @@ impl<S: System> Trial<S> {
         let environment = &mut world.environment;
         let mut slots: Vec<u32> = environment.interceptor.drain().collect();
         if self.way.is_empty() {
-            slots.extend(environment.under_way(to_plan::ALL));
+            slots.extend(environment.under_way(model::ALL));
             slots.sort_by_key(|slot| {
                 let Envelope { from, to, number, .. } = environment.messages[*slot];
                 (from, to, number)
