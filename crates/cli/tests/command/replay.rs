@@ -234,7 +234,7 @@ fn a_cluster_that_does_something_else_is_5_from_the_step_on() {
     let named = said.lines().find_map(|line| line.strip_prefix("      first    step "));
     let named = named.and_then(|line| line.strip_suffix(" is the first that differs; now there is"));
     let (restarted, wins) = (20, made.found.step);
-    assert!((restarted..wins).contains(&named.unwrap().parse().unwrap()), "{said}");
+    assert!((restarted..wins).contains(&named.unwrap().parse::<u64>().unwrap()), "{said}");
     let (code, said, _) = replay("mended", &capsule.replace(", \"bug\": \"commits-older-term\"", ""), &[]);
     assert_eq!(code, Some(5), "{said}");
     assert!(said.contains("      now      nothing violated in "), "{said}");

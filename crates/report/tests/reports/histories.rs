@@ -91,7 +91,7 @@ fn every_jepsen_format_gives_the_same_result() {
         (r#"write [1,7]; read ["1",nil]"#, "are different keys"),
         ("write 1 > fail 1", "failed operations, which had no effect: 1"),
         ("write 1 > fail 1", EMPTY),
-        ("write 1; read nil > info nil", EMPTY),
+        ("write 1; read nil > info nil", "no operation returned a value"),
     ];
     for (script, expected) in table {
         for text in [

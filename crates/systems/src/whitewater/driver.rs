@@ -1,7 +1,7 @@
 //! The drivers of Whitewater's own node: a correct one, and one for each mistake that drivers of real implementations
 //! have made.
 //!
-//! The driver is the code between the node and the world. The mistakes themselves are in `desk`, where the effects
+//! The driver is the code between the node and the world. The mistakes themselves are in `effects`, where the effects
 //! pass. This file lists them, and holds the data that a driver needs to make its mistake.
 
 use std::collections::BTreeMap;

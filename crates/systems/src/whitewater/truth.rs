@@ -1,6 +1,6 @@
 //! Finds the steps in which a planted mistake changes what the node does. Explanations are tested against these steps.
 //!
-//! A driver with a mistake reports such steps itself, in `desk`. A replaced rule cannot. For rules, two copies of the
+//! A driver with a mistake reports such steps itself, in `effects`. A replaced rule cannot. For rules, two copies of the
 //! node handle the same events, one with the planted rules and one with the paper's. If they do or show different
 //! things in a step, the mistake has changed this step. After that, both copies continue from the state of the planted
 //! one.

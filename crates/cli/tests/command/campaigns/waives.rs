@@ -56,7 +56,9 @@ fn small() -> PathBuf {
 /// Runs seeds with the bug that breaks the rule. Returns the exit code and the output.
 fn run(system: &str, format: &str) -> (u8, String) {
     let out = folder(&format!("waives-{system}-{format}")).join("out");
-    let fixed = ["run", "--system", system, "--bug", "commits-older-term", "--seeds", "1..30", "-v"];
+    // This replaces the options of the scenario, so that both systems have the same.
+    let system = format!("system={system}");
+    let fixed = ["run", "--set", &system, "--bug", "commits-older-term", "--seeds", "1..30", "-v"];
     let code = whitewater(&[&fixed[..], &["--format", format, "-o"]].concat(), &[&out, &small()]);
     (code, fs::read_to_string(out).expect("the report is written"))
 }
