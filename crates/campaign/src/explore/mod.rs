@@ -6,14 +6,14 @@
 //! number of threads changes nothing but the time.
 
 mod checkpoint;
-mod outlook;
+mod progress_estimate;
 mod spot_check;
 mod tree;
 mod visit;
 mod worker;
 
 pub use checkpoint::{Identity, Saved, Unverified};
-pub use outlook::left;
+pub use progress_estimate::left;
 pub use worker::Search;
 
 use whitewater_check::finding::Finding;

@@ -1,6 +1,6 @@
 //! Shrinking: turns a failing run into the smallest plan that fails in the same way, without random events.
 //!
-//! 1. Make up short plans, in the hope that one fails in the same way (`invent`).
+//! 1. Make up short plans, in the hope that one fails in the same way (`random_plans`).
 //! 2. If none does, write out every random event as an act (`scripted`), leave out acts in halves and smaller parts
 //!    (`ddmin`), and simplify the rest: fewer nodes and terms, shorter times, constant delays (`simplify`), less on disks
 //!    at the start (`initial_state`).
@@ -13,9 +13,9 @@
 mod candidate;
 mod ddmin;
 mod initial_state;
-mod invent;
 mod needed_faults;
 mod pool;
+mod random_plans;
 mod scripted;
 mod search;
 mod simplify;
@@ -101,7 +101,7 @@ pub fn shrink(case: &Case, how: &How, abort: &AtomicBool, keep: &mut dyn FnMut(&
     let faults = first.story.as_ref().map_or(0, |story| {
         story.acts.iter().filter(|act| is_fault(act) && time_of(act) <= seen.time).count()
     });
-    let palette = invent::palette(first.story.as_deref());
+    let palette = random_plans::palette(first.story.as_deref());
     let from = Size { steps: seen.step, faults, nodes: case.plan.nodes };
     let plan = Plan { expect: Vec::new(), measures: Vec::new(), free: false, ..case.plan.clone() };
     let now = Candidate { plan, seen, cost: u64::MAX };

@@ -11,7 +11,7 @@
 //! |---|---|
 //! | a node led a term, a node voted | `elections` |
 //! | a node considered an index committed | `committed` |
-//! | a log holds an entry, or no longer holds it | `holds`, `lost` |
+//! | a log holds an entry, or no longer holds it | `entry_origin`, `lost` |
 //! | a node handled an AppendEntries | `received` |
 //! | a node applied an entry, a client was answered | `applied`, `clients` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
@@ -25,8 +25,8 @@ mod applied;
 mod clients;
 mod committed;
 mod elections;
+mod entry_origin;
 mod format;
-mod holds;
 mod lost;
 mod received;
 mod removed;

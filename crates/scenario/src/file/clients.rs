@@ -1,9 +1,9 @@
 //! Clients in a scenario file: how many there are, how often they send requests, and what they ask for.
 
 use crate::duration::Time;
+use crate::file::distribution::Spread;
 use crate::file::draw::{Draw, Drawing};
 use crate::file::probability::Probability;
-use crate::file::spread::Spread;
 use crate::model::plan::{ClientPlan, Pace};
 use crate::random::draws::Chance;
 use crate::syntax::path::Path;

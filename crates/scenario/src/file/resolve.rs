@@ -4,10 +4,10 @@
 
 use crate::duration::Time;
 use crate::family::Family;
+use crate::file::distribution::Spread;
 use crate::file::draw::{Draw, Drawing};
 use crate::file::expect::Expect;
 use crate::file::probability::Probability;
-use crate::file::spread::Spread;
 use crate::file::{Chaos, Clock, CrashLeaves, Entry, File, Link, Network, Pick, SeedsMode, Start};
 use crate::model::plan;
 use crate::model::plan::{

@@ -6,13 +6,13 @@
 
 use crate::duration::Time;
 use crate::file::condition::{Condition, marker_names};
+use crate::file::distribution::{Exponential, Lognormal, Spread};
 use crate::file::draw::Draw;
 use crate::file::expect::Amount;
 use crate::file::message::{Kind, MessageKind};
 use crate::file::names::{MeasureName, PropertyName};
 use crate::file::probability::Probability;
 use crate::file::rate::Rate;
-use crate::file::spread::{Exponential, Lognormal, Spread};
 use crate::file::system::System;
 use crate::file::target::{Aim, Groups, HALVES, Nodes, ROLES};
 use crate::file::{File, MOST_KEYS};

@@ -2,7 +2,7 @@
 
 use crate::duration::DAY;
 use crate::file::clients::Clients;
-use crate::file::spread::Spread;
+use crate::file::distribution::Spread;
 use crate::syntax::path::Path;
 use crate::validate::{Checker, MILLISECOND, MOST_KEYS};
 use whitewater_check::types::Nanos;

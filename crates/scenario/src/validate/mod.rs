@@ -5,9 +5,9 @@
 //! A file that passes has a plan for every seed.
 
 mod action;
+mod capsule;
 mod clients;
 mod expect;
-mod found;
 mod start;
 mod targets;
 mod timeline;

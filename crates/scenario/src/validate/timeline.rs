@@ -2,9 +2,9 @@
 
 use crate::duration::DAY;
 use crate::file::action::{Act, Request, Transfer, Wanted, Wish};
+use crate::file::distribution::Spread;
 use crate::file::draw::Draw;
 use crate::file::message::MessagePick;
-use crate::file::spread::Spread;
 use crate::file::target::{Aim, Groups, highest};
 use crate::file::{Chaos, Entry};
 use crate::model::plan::{Change, Target};

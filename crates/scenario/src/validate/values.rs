@@ -1,9 +1,9 @@
 //! Checks single values of a file: times and numbers in range, ranges that are not empty, distributions that exist.
 
 use crate::duration::{DAY, Shown, Time};
+use crate::file::distribution::Spread;
 use crate::file::draw::{Draw, Value};
 use crate::file::probability::Probability;
-use crate::file::spread::Spread;
 use crate::syntax::path::Path;
 use crate::validate::Checker;
 use std::ops::RangeInclusive;

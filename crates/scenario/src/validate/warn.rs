@@ -4,10 +4,10 @@
 
 use crate::duration::Shown;
 use crate::file::action::{Act, At, Crash};
+use crate::file::distribution::Spread;
 use crate::file::draw::{Draw, Value};
 use crate::file::expect::Expect;
 use crate::file::resolve::LATENCY;
-use crate::file::spread::Spread;
 use crate::file::{Entry, File, Link, heartbeat};
 use crate::model::plan::Target;
 use crate::syntax::path::Path;

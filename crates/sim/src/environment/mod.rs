@@ -3,9 +3,9 @@
 //! Replicas change it only through their effects. It works with every system, because it reads only the brief of a
 //! message.
 
+pub(crate) mod client_messages;
 pub(crate) mod connection;
 pub(crate) mod flight;
-pub(crate) mod service;
 pub(crate) mod step;
 pub(crate) mod storage;
 

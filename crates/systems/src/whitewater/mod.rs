@@ -8,28 +8,28 @@
 //! | changes of the members | `members` |
 //! | the options in a scenario | `options` |
 //! | messages as a driver with a mistake passes them | `faulty_messages` |
-//! | the steps that a planted mistake changes | `truth` |
+//! | the steps that a planted mistake changes | `bug_steps` |
 //! | messages in the form that the world transports | `wire` |
 //!
 //! The node and the world have almost the same effects, so the adapter mostly converts types. A planted bug either
 //! replaces a rule in the node's table, or uses a [`Driver`] that makes a mistake.
 
+mod bug_steps;
 pub mod bugs;
 mod driver;
 mod effects;
 mod faulty_messages;
 mod members;
 mod options;
-mod truth;
 mod wire;
 
 pub use crate::whitewater::driver::Driver;
 pub use crate::whitewater::options::{HONEST_AFTER, HONEST_IN};
 pub use crate::whitewater::wire::Wire;
 
+use crate::whitewater::bug_steps::{Did, Truth};
 use crate::whitewater::effects::{DriverState, Out};
 use crate::whitewater::options::Options;
-use crate::whitewater::truth::{Did, Truth};
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};

@@ -1,7 +1,7 @@
 //! The options of Whitewater's own node in a scenario, and what they switch on.
 
+use crate::whitewater::bug_steps::Limits;
 use crate::whitewater::bugs;
-use crate::whitewater::truth::Limits;
 use whitewater_check::types::Nanos;
 use whitewater_raft::features::Features;
 use whitewater_raft::types::NodeId;
