@@ -62,10 +62,10 @@ fn the_same_bytes_come_from_any_number_of_threads_and_from_shards() {
 fn shards_that_do_not_belong_together_are_refused() {
     let folder = folder("fuzz-strange");
     for (reports, shard) in [("a", "1/2"), ("b", "2/2"), ("c", "1/3")] {
-        small_campaign(&folder, reports, &["--shard", shard]);
+        small_campaign(&folder, reports, &["--no-shrink", "--shard", shard]);
     }
-    small_campaign(&folder, "whole", &[]);
-    small_campaign(&folder, "other", &["--shard", "2/2", "--set", "network.loss=0.01"]);
+    small_campaign(&folder, "whole", &["--no-shrink"]);
+    small_campaign(&folder, "other", &["--no-shrink", "--shard", "2/2", "--set", "network.loss=0.01"]);
     let report = folder.join("report");
     let merge = |shards: &[&str]| {
         let shards: Vec<PathBuf> = shards.iter().map(|shard| folder.join(shard)).collect();
@@ -103,7 +103,7 @@ fn shards_that_do_not_belong_together_are_refused() {
 fn a_shard_that_was_stopped_is_missing() {
     let folder = folder("fuzz-stopped");
     for (reports, shard) in [("a", "1/2"), ("b", "2/2")] {
-        small_campaign(&folder, reports, &["--shard", shard]);
+        small_campaign(&folder, reports, &["--no-shrink", "--shard", shard]);
     }
     let merge = |one: &str, other: &str, report: &str| {
         let [one, other, report] = [one, other, report].map(|name| folder.join(name));
