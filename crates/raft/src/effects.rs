@@ -98,6 +98,12 @@ pub trait Effects<C> {
         _ = (snapshot, piece);
     }
 
+    /// As [`Effects::keep_piece`], with the number of chunks that the sender has split the snapshot into.
+    fn keep_piece_of(&mut self, snapshot: &Snapshot, piece: u32, pieces: u32) {
+        _ = pieces;
+        self.keep_piece(snapshot, piece);
+    }
+
     /// Tell the client whose command is at `index` that the command is done (§8). This comes right after the `apply` of
     /// the same index, and only on the leader that created the entry in its present term.
     fn reply(&mut self, index: Index, command: &C);
@@ -108,8 +114,9 @@ pub trait Effects<C> {
         _ = (token, outcome);
     }
 
-    /// The outcome of [`Node::transfer`](crate::node::Node::transfer): whether this node has stopped leading. If it has
-    /// not, it takes requests again (thesis §3.10).
+    /// The outcome of [`Node::transfer`](crate::node::Node::transfer). `is_over` is true if this node has heard
+    /// from `to` as the new leader. Otherwise it has given up, and accepts requests again if it still leads
+    /// (thesis §3.10). The target of an abandoned transfer may yet be elected.
     fn transferred(&mut self, to: NodeId, is_over: bool) {
         _ = (to, is_over);
     }

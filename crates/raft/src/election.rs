@@ -12,6 +12,7 @@ impl<C: Clone> Node<C> {
     /// sent. The election timer starts again, because an election may have no winner. `in_transfer`: the leader has told
     /// this node to stand.
     pub(crate) fn campaign(&mut self, in_transfer: bool, out: &mut impl Effects<C>) {
+        self.end_transfer(None, out);
         let state = &mut self.state;
         state.current_term += 1;
         state.voted_for = Some(state.id);

@@ -32,6 +32,13 @@ pub struct Features {
     pub members: bool,
     /// thesis §4.1: a change of one voter takes one entry, without a joint configuration.
     pub single_changes: bool,
+    /// A leader resends its log to a follower that has lost entries which it acknowledged in this term.
+    /// Otherwise such a follower stays behind until the next election or snapshot.
+    ///
+    /// This restores replication, not safety. A wiped voter has forgotten its vote and its entries, so it can
+    /// vote twice in a term or elect a leader that lacks committed entries, and automatic repair hides the
+    /// loss from the operator. The safe procedure is to remove the node and add it again as a learner.
+    pub recover_wiped: bool,
     /// The shortest election timeout of the cluster.
     pub election_timeout_min: Time,
     /// The longest election timeout of the cluster. A transfer of leadership that takes longer is given up.
@@ -78,7 +85,7 @@ impl Contact {
     }
 }
 
-/// A transfer that is under way.
+/// A transfer whose outcome is not known yet. It outlasts the old leader's step-down.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct Transfer {
     pub(crate) to: NodeId,

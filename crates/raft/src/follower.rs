@@ -101,6 +101,7 @@ impl<C: Clone> Node<C> {
         }
         self.become_follower(self.state.current_term, Some(from), out);
         self.contact.leader = Some(self.now);
+        self.end_transfer(Some(from), out);
         true
     }
 

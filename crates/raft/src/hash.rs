@@ -24,6 +24,7 @@ impl<C: Hash> Hash for Node<C> {
             now: _,
             // Configuration.
             rules: _,
+            feature_rules: _,
             window: _,
             snapshot_every: _,
             features: _,

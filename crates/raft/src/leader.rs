@@ -21,7 +21,6 @@ impl<C: Clone> Node<C> {
             self.contact.elected(self.state.voters.len(), self.now);
         }
         self.begin_reads();
-        self.pieces.forget_receivers();
         out.cancel_timer(Timer::Election);
         self.append(None, out);
         self.send_now(out);
@@ -138,6 +137,7 @@ impl<C: Clone> Node<C> {
         }
         if self.state.progress[slot].accept(match_index) {
             self.advance_commit(out);
+            self.pieces.advanced(self.state.voters[slot], match_index, self.state.last_applied);
         }
         let room = self.window.room(&self.state.progress[slot]);
         if self.state.progress[slot].is_ready(last_index, room) {
@@ -157,6 +157,9 @@ impl<C: Clone> Node<C> {
         prev_log_index: Index,
         out: &mut impl Effects<C>,
     ) {
+        if self.features.recover_wiped {
+            self.check_match(slot, prev_log_index, out);
+        }
         if !self.state.progress[slot].heeds_rejection(prev_log_index) {
             return;
         }

@@ -49,8 +49,9 @@
 //! - **§7, figure 13, log compaction.** When the log holds [`snapshot_every`](types::Config::snapshot_every) applied
 //!   entries, a [`Snapshot`] replaces them; [`snapshot_up_to`](rules::snapshot_up_to) decides up to which index. If a
 //!   follower needs entries that are gone, the leader sends the snapshot, and [`install`](rules::install) decides which
-//!   entries of the follower's log stay. `pieces.rs` sends a large one in pieces.
-//! - **§6, changes of the members.** `change.rs`: by joint consensus, or one voter at a time (thesis §4.1), with learners (thesis
+//!   entries of the follower's log stay. `snapshot_chunks.rs` sends a large one in chunks, and
+//!   `catch_up.rs` postpones compaction until its receiver has caught up.
+//! - **§6, changes of the members.** `reconfigure.rs`: by joint consensus, or one voter at a time (thesis §4.1), with learners (thesis
 //!   §4.2.1). [`Members`] is a configuration; `rules/members.rs` has the decisions.
 //! - **§8, clients.** [`Refused::NotLeader`] redirects a client. A leader's first entry is a no-op.
 //!   [`reply`](effects::Effects::reply) says that a command is done. Sessions belong to the state machine.
@@ -58,7 +59,7 @@
 //!   [`own_match_index`](rules::own_match_index) counts only those that are durable.
 //!
 //! - **thesis §9.6, PreVote.** `pre_vote.rs`: before an election, a node asks whether it could win.
-//! - **thesis §6.2 and §4.2.3, CheckQuorum.** `contact.rs`: a leader that hears no majority steps down, and nodes that hear
+//! - **thesis §6.2 and §4.2.3, CheckQuorum.** `check_quorum.rs`: a leader that hears no majority steps down, and nodes that hear
 //!   a leader ignore candidates.
 //! - **thesis §3.10, transfer.** `transfer.rs`: a leader hands over to a node that an administrator has named.
 //! - **thesis §6.4, reads without a log entry.** `reads.rs`: a majority confirms that the leader still leads. A lease
@@ -92,6 +93,10 @@
 //!   the transfer up, and the candidate that it names is not ignored.
 //! - *No change before the leader's first commit, not even a joint one.* Only a change of one voter needs this, which the thesis
 //!   does not say; its author added it in 2015.
+//! - *A transfer and a membership change exclude each other.* TimeoutNow waits until the leader has left a
+//!   joint configuration. A new change waits for the transfer, unless it removes or demotes the target.
+//! - *A leader can repair a follower that lost its log.* This is outside Raft's fault model and off by
+//!   default: see [`recover_wiped`](features::Features::recover_wiped).
 //! - *Requests without a leader are refused, not queued.* The client decides how long it waits.
 //!
 //! # Example: an election
@@ -175,6 +180,7 @@
 
 extern crate alloc;
 
+mod catch_up;
 mod check_quorum;
 mod disk;
 pub mod effects;
@@ -197,6 +203,7 @@ mod snapshot_chunks;
 pub mod state;
 mod transfer;
 pub mod types;
+mod wiped_followers;
 
 pub use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 pub use crate::features::{Features, Time};
@@ -206,6 +213,6 @@ pub use crate::message::{Body, Extension, Message, Verdict};
 pub use crate::node::{Node, Refused};
 pub use crate::progress::{Mode, Partial, Progress};
 pub use crate::reconfigure::Unchanged;
-pub use crate::rules::{BackUp, Install, Rules, Splice, View};
+pub use crate::rules::{BackUp, FeatureRules, Install, Rules, Splice, View};
 pub use crate::state::State;
 pub use crate::types::{Config, Entry, HardState, Index, NodeId, Role, Snapshot, Stored, Term};

@@ -69,6 +69,24 @@ impl<C> Body<'_, C> {
             | Self::Extension(_) => None,
         }
     }
+
+    /// Returns true if the sender must have heard the leader. A candidate may reach it without hearing it.
+    pub(crate) fn answers_leader(&self) -> bool {
+        matches!(
+            self,
+            Self::AppendEntriesReply(_)
+                | Self::Extension(
+                    Extension::HeartbeatReply { .. }
+                        | Extension::PieceReply { .. }
+                        | Extension::MatchLost { .. }
+                )
+        )
+    }
+
+    pub(crate) fn is_reply(&self) -> bool {
+        self.answers_leader()
+            || matches!(self, Self::RequestVoteReply { .. } | Self::Extension(Extension::PreVoteReply { .. }))
+    }
 }
 
 /// The messages that the paper's basic algorithm does not have.
@@ -124,6 +142,19 @@ pub enum Extension {
         last_index: Index,
         /// How many pieces of it have arrived.
         arrived: u32,
+    },
+    /// A leader asks whether the receiver still has an entry that it has acknowledged. See
+    /// [`recover_wiped`](crate::features::Features::recover_wiped).
+    MatchCheck {
+        /// The leader's matchIndex for the receiver.
+        match_index: Index,
+        /// The term of the entry at that index.
+        match_term: Term,
+    },
+    /// The reply to a MatchCheck if the entry is gone. Otherwise there is no reply.
+    MatchLost {
+        /// The index that the leader asked about.
+        match_index: Index,
     },
 }
 

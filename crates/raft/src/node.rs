@@ -8,14 +8,15 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::slice;
 
+use crate::catch_up::Pieces;
 use crate::disk::Disk;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::features::{Contact, Features, Reads, Time, Transfer};
 use crate::log::Log;
 use crate::members::{History, Members};
 use crate::message::{Body, Extension, Message};
-use crate::progress::{Pieces, Progress, Window};
-use crate::rules::{Rules, View};
+use crate::progress::{Progress, Window};
+use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
 
@@ -26,6 +27,7 @@ pub use crate::types::Refused;
 pub struct Node<C> {
     pub(crate) state: State<C>,
     pub(crate) rules: Rules<C>,
+    pub(crate) feature_rules: FeatureRules<C>,
     pub(crate) disk: Disk,
     pub(crate) own_slot: usize,
     pub(crate) window: Window,
@@ -112,6 +114,7 @@ impl<C: Clone> Node<C> {
         let mut node = Self {
             state,
             rules,
+            feature_rules: FeatureRules::THESIS,
             disk,
             own_slot,
             window: Window { entries_per_append, max_in_flight: features.max_in_flight },
@@ -144,9 +147,17 @@ impl<C: Clone> Node<C> {
         self.rules = rules;
     }
 
+    /// Replaces the second table of rules. A node starts with [`FeatureRules::THESIS`].
+    pub fn set_feature_rules(&mut self, rules: FeatureRules<C>) {
+        self.feature_rules = rules;
+    }
+
     /// The election timer has run out. A leader has no election timer and ignores this. A node that ignores candidates,
     /// because it hears a leader, does not stand for election either; its timer has run out too early.
     pub fn election_timeout(&mut self, out: &mut impl Effects<C>) {
+        if self.state.role != Role::Leader {
+            self.end_transfer(None, out);
+        }
         match self.state.role {
             Role::Follower | Role::Candidate if self.features.check_quorum && self.hears_leader() => {
                 out.set_timer(Timer::Election, Reason::HeardLeader);
@@ -165,6 +176,7 @@ impl<C: Clone> Node<C> {
         match self.state.role {
             Role::Leader => {
                 if !self.steps_down_unheard(out) {
+                    self.pieces.heartbeat();
                     self.heartbeat(out);
                     self.ask_again(out);
                     self.continue_transfer(out);
@@ -187,7 +199,10 @@ impl<C: Clone> Node<C> {
         if (self.rules.adopt_term)(&self.view(from, &message)) {
             self.become_follower(message.term, None, out);
         }
-        if self.features.check_quorum && message.term == self.state.current_term && follows(&message.body) {
+        if self.features.check_quorum
+            && message.term == self.state.current_term
+            && message.body.answers_leader()
+        {
             slot.into_iter().for_each(|slot| self.contact.heard(slot, self.now));
         }
         match (self.state.role, message.body) {
@@ -216,7 +231,7 @@ impl<C: Clone> Node<C> {
     /// §6: a node also answers nodes that are not in its configuration. They may be in a later one.
     #[cold]
     fn hears_strangers(&self, body: &Body<'_, C>) -> bool {
-        self.features.members && !is_reply(body)
+        self.features.members && !body.is_reply()
     }
 
     /// Handles a message of one of the [`Features`].
@@ -241,6 +256,10 @@ impl<C: Clone> Node<C> {
             Extension::PieceReply { last_index, arrived } => {
                 self.receive_piece_reply(from, message, (last_index, arrived), out);
             }
+            Extension::MatchCheck { match_index, match_term } => {
+                self.receive_match_check(from, message.term, (match_index, match_term), out);
+            }
+            Extension::MatchLost { match_index } => self.receive_match_lost(from, message.term, match_index),
         }
     }
 
@@ -292,20 +311,13 @@ impl<C: Clone> Node<C> {
         if self.state.role == Role::Leader {
             out.cancel_timer(Timer::Heartbeat);
             out.set_timer(Timer::Election, Reason::SteppedDown);
-            self.end_leadership(leader, out);
+            self.refuse_reads(leader, out);
+            self.pieces.forget_receivers();
         }
         self.state.voted_for = (self.rules.remembered_vote)(&self.state, term);
         self.state.current_term = term;
         self.state.role = Role::Follower;
         self.state.leader = leader;
-    }
-
-    /// Ends what only a leader can finish.
-    fn end_leadership(&mut self, successor: Option<NodeId>, out: &mut impl Effects<C>) {
-        if let Some(Transfer { to, .. }) = self.transfer.take() {
-            out.transferred(to, true);
-        }
-        self.refuse_reads(successor, out);
     }
 
     /// Sends a message of one of the [`Features`].
@@ -366,10 +378,12 @@ impl<C: Clone> Node<C> {
     }
 
     /// §7: takes a snapshot if the log holds enough applied entries. All changes of this step were written before, so
-    /// the disk loses only entries that the snapshot covers.
+    /// the disk loses only entries that the snapshot covers. A leader waits for followers that are catching up.
     #[inline(always)]
     fn make_room(&mut self, out: &mut impl Effects<C>) {
-        if self.state.last_applied - self.state.log.snapshot().last_index >= self.snapshot_every {
+        if self.state.last_applied - self.state.log.snapshot().last_index >= self.snapshot_every
+            && !self.pieces.holds_log()
+        {
             self.take_snapshot(out);
         }
     }
@@ -457,33 +471,11 @@ impl<C> Node<C> {
 
     /// The configuration that this node uses, if the node knows that it is committed and if it is not joint (§6).
     pub fn settled_members(&self) -> Option<&Members> {
-        let State { members, members_since, commit_index, .. } = &self.state;
-        (members_since <= commit_index && !members.is_joint()).then_some(members)
+        (self.feature_rules.change_is_complete)(&self.state).then_some(&self.state.members)
     }
 
     /// The whole state that the rules can read.
     pub fn state(&self) -> &State<C> {
         &self.state
-    }
-}
-
-/// Returns true if only a node sends this that hears the leader of the term. A node that asks for votes may reach the leader
-/// without hearing it.
-fn follows<C>(body: &Body<'_, C>) -> bool {
-    matches!(
-        body,
-        Body::AppendEntriesReply(_)
-            | Body::Extension(Extension::HeartbeatReply { .. } | Extension::PieceReply { .. })
-    )
-}
-
-fn is_reply<C>(body: &Body<'_, C>) -> bool {
-    match body {
-        Body::RequestVoteReply { .. } | Body::AppendEntriesReply(_) => true,
-        Body::Extension(extension) => matches!(
-            extension,
-            Extension::PreVoteReply { .. } | Extension::HeartbeatReply { .. } | Extension::PieceReply { .. }
-        ),
-        Body::RequestVote { .. } | Body::AppendEntries { .. } | Body::InstallSnapshot(_) => false,
     }
 }

@@ -6,7 +6,7 @@
 use crate::effects::{Effects, Reason, Timer};
 use crate::message::{Extension, Message};
 use crate::node::Node;
-use crate::types::{NodeId, Role};
+use crate::types::NodeId;
 
 impl<C: Clone> Node<C> {
     /// Asks all other nodes whether they would vote for this one. The election timer starts again, because they may not
@@ -40,7 +40,7 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         let has_asked = !self.pre_votes.is_empty();
-        let waits = has_asked && self.state.role == Role::Follower && self.state.leader.is_none();
+        let waits = has_asked && (self.feature_rules.awaits_pre_votes)(&self.state);
         if waits && (self.rules.admit_pre_vote)(&self.view(from, message), &self.pre_votes) {
             self.pre_votes.push(from);
             self.campaign_if_welcome(out);

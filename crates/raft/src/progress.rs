@@ -6,9 +6,7 @@
 //! streams, it collects entries into larger messages: the network may reorder messages, and a follower rejects a
 //! message that arrives before an earlier one.
 
-use alloc::vec::Vec;
-
-use crate::types::{Index, NodeId, Snapshot};
+use crate::types::{Index, Snapshot};
 
 /// While entries are in flight, a message must carry at least this many entries. If a message cannot hold that many, it
 /// must be full.
@@ -59,7 +57,8 @@ pub enum Mode {
 pub struct Progress {
     /// The index of the next entry to send. It is always above `match_index`.
     pub next_index: Index,
-    /// The highest index that the node is known to hold durably. It never falls.
+    /// The highest index that the node is known to hold durably. It falls only with
+    /// [`recover_wiped`](crate::features::Features::recover_wiped).
     pub match_index: Index,
     /// How the leader sends; this decides how `next_index` moves.
     pub mode: Mode,
@@ -141,33 +140,4 @@ pub struct Partial {
     pub snapshot: Snapshot,
     /// How many pieces have arrived. They arrive in order.
     pub arrived: u32,
-}
-
-/// The snapshots that are under way.
-#[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Pieces {
-    /// What a leader sends to this node.
-    pub(crate) incoming: Option<Partial>,
-    /// What this leader sends, and to whom.
-    pub(crate) outgoing: Vec<(NodeId, Partial)>,
-}
-
-impl Pieces {
-    /// A new leader knows nothing of what others have received.
-    pub(crate) fn forget_receivers(&mut self) {
-        self.outgoing.clear();
-    }
-
-    /// What this leader has begun to send to a node.
-    pub(crate) fn outgoing(&mut self, to: NodeId) -> Option<&mut Partial> {
-        self.outgoing.iter_mut().find(|(receiver, _)| *receiver == to).map(|(_, partial)| partial)
-    }
-
-    /// The snapshot that a node with this matchIndex is sent. The leader finishes what it has begun, even if it has a
-    /// newer snapshot by now: a leader that takes snapshots often would never come to an end.
-    pub(crate) fn next_for(&mut self, to: NodeId, match_index: Index, latest: Snapshot) -> Partial {
-        let begun = self.outgoing(to).copied();
-        let goes_on = |begun: &Partial| begun.arrived > 0 && begun.snapshot.last_index > match_index;
-        begun.filter(goes_on).unwrap_or(Partial { snapshot: latest, arrived: 0 })
-    }
 }

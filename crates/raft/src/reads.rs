@@ -40,14 +40,34 @@ impl<C: Clone> Node<C> {
         self.reads.round += 1;
         self.reads.sent_at = self.now;
         self.reads.confirmed_by.push(self.state.id);
-        self.send_to_others(Extension::Heartbeat { round: self.reads.round }, out);
+        self.send_round(out);
         self.note_confirmation(out);
+    }
+
+    /// Sends the current round to every node whose reply would count.
+    fn send_round(&self, out: &mut impl Effects<C>) {
+        let members = &self.state.members;
+        let voters = members.voters.union(members.outgoing);
+        for &node in &self.state.voters {
+            if node != self.state.id && (self.feature_rules.counts_for_reads)(members, voters, node) {
+                self.send_extension(node, Extension::Heartbeat { round: self.reads.round }, out);
+            }
+        }
+    }
+
+    fn has_read_quorum(&self) -> bool {
+        self.halves().all(|voters| {
+            let counts =
+                |node: &&NodeId| (self.feature_rules.counts_for_reads)(&self.state.members, voters, **node);
+            self.reads.confirmed_by.iter().filter(counts).count() >= (self.rules.read_quorum)(voters.len())
+        })
     }
 
     /// A heartbeat is due: repeats the question, because a message may be lost. If no reads wait, renews the lease.
     pub(crate) fn ask_again(&mut self, out: &mut impl Effects<C>) {
         if self.reads.wait() && !self.reads.confirmed_by.is_empty() {
-            self.send_to_others(Extension::Heartbeat { round: self.reads.round }, out);
+            self.reads.sent_at = (self.feature_rules.round_start)(self.reads.sent_at, self.now);
+            self.send_round(out);
         } else if self.features.lease_drift.is_some() {
             self.reads.confirmed_by.clear();
             self.ask_for_confirmation(out);
@@ -93,7 +113,7 @@ impl<C: Clone> Node<C> {
 
     /// Ends the round if a majority has confirmed it.
     fn note_confirmation(&mut self, out: &mut impl Effects<C>) {
-        if !self.is_quorum(&self.reads.confirmed_by, self.rules.read_quorum) {
+        if !self.has_read_quorum() {
             return;
         }
         self.reads.confirmed_by.clear();

@@ -23,7 +23,8 @@ pub enum Unchanged {
         /// The leader of the current term, if this node knows it.
         hint: Option<NodeId>,
     },
-    /// An earlier change is not committed, or this leader has not committed an entry of its own yet.
+    /// An earlier change is not committed, this leader has not committed an entry of its own yet, or a
+    /// leadership transfer is in progress.
     TooEarly,
     /// This learner lacks committed entries or is silent, and may not vote yet (thesis §4.2.1).
     Behind(NodeId),
@@ -56,7 +57,9 @@ impl<C: Clone> Node<C> {
         if now.voters == voters && now.learners == learners {
             return Ok(self.state.members_since);
         }
-        if !(self.rules.may_change)(&self.state) {
+        // thesis §3.10: the log must not grow during a transfer. Removing or demoting the target aborts it.
+        let awaits_transfer = self.transfer.is_some_and(|transfer| voters.contains(transfer.to));
+        if awaits_transfer || !(self.rules.may_change)(&self.state) {
             return Err(Unchanged::TooEarly);
         }
         if let Some(node) =
@@ -84,12 +87,12 @@ impl<C: Clone> Node<C> {
     /// Appends a configuration to the leader's log, uses it from now on, and sends it.
     fn append_members(&mut self, members: Members, out: &mut impl Effects<C>) -> Option<Index> {
         let command = out.command(&members)?;
+        if self.transfer.is_some_and(|transfer| !members.voters.contains(transfer.to)) {
+            self.end_transfer(None, out);
+        }
         let index = self.append(Some(command), out);
         self.history.push(Placed { index, members });
         self.use_members();
-        if let Some(gone) = self.transfer.take_if(|transfer| !members.voters.contains(transfer.to)) {
-            out.transferred(gone.to, false);
-        }
         self.send_now(out);
         self.ask_new_members(out);
         Some(index)
@@ -178,6 +181,7 @@ impl<C: Clone> Node<C> {
             nodes.iter().map(|node| state.slot(*node).map_or(fresh, |slot| state.progress[slot])).collect();
         let heard = |node: &NodeId| self.contact.voters.get(state.slot(*node)?).copied();
         self.contact.voters = nodes.iter().map(|node| heard(node).unwrap_or(self.now)).collect();
+        self.pieces.retain_receivers(|node| nodes.contains(&node));
         self.all_vote = !members.is_joint() && members.voters.len() == nodes.len();
         (self.state.voters, self.state.progress) = (nodes, progress);
         self.own_slot = self.state.slot(self.state.id).unwrap_or(0);

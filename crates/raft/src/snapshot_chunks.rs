@@ -23,10 +23,7 @@ impl<C: Clone> Node<C> {
             return out.send(to, Message { term: self.state.current_term, body });
         }
         progress.mode = Mode::Probe;
-        match self.pieces.outgoing(to) {
-            Some(begun) => *begun = next,
-            None => self.pieces.outgoing.push((to, next)),
-        }
+        self.pieces.sent(to, next);
         let piece = arrived.min(pieces - 1);
         self.send_extension(to, Extension::Piece { snapshot, piece, pieces }, out);
     }
@@ -50,7 +47,7 @@ impl<C: Clone> Node<C> {
         let incoming = self.pieces.incoming;
         let mut arrived = (self.rules.arrived)(&self.view(from, &whole), incoming.as_ref());
         if piece == arrived {
-            out.keep_piece(&snapshot, piece);
+            out.keep_piece_of(&snapshot, piece, pieces);
             let first = incoming.filter(|_| piece > 0).map_or(snapshot, |incoming| incoming.snapshot);
             let snapshot = Snapshot { state: first.state, ..snapshot };
             arrived += 1;
@@ -77,13 +74,18 @@ impl<C: Clone> Node<C> {
         if self.state.role != Role::Leader || message.term != self.state.current_term {
             return;
         }
-        let resume_at = self.rules.resume_at;
-        let begun = self.pieces.outgoing(from).filter(|begun| begun.snapshot.last_index == last_index);
-        let Some((begun, slot)) = begun.zip(self.state.slot(from)) else { return };
+        // A late reply must not restart a snapshot that the follower has acknowledged.
+        let lacks_it = |slot: &usize| self.state.progress[*slot].match_index < last_index;
+        let Some(slot) = self.state.slot(from).filter(lacks_it) else { return };
+        let begun = self.pieces.replied(from).filter(|begun| begun.snapshot.last_index == last_index);
+        let Some(begun) = begun else { return };
         let before = begun.arrived;
-        begun.arrived = resume_at(before, arrived);
+        begun.arrived = (self.rules.resume_at)(before, arrived);
         if begun.arrived > before {
             self.send_snapshot(slot, out);
+        } else if begun.arrived == 0 && before > 0 {
+            // The follower starts over, so it may as well receive the latest snapshot.
+            begun.snapshot = *self.state.log.snapshot();
         }
     }
 }

@@ -5,9 +5,11 @@
 //! than the paper's rules need. A rule returns a decision and changes nothing.
 
 mod extensions;
+mod features;
 mod members;
 
 pub use extensions::*;
+pub use features::FeatureRules;
 pub use members::*;
 
 use core::{fmt, ptr};

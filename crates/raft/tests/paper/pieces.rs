@@ -131,11 +131,8 @@ fn a_leader_finishes_what_it_has_begun_although_it_has_a_newer_snapshot() {
     let mut n1 = leader();
     n1.receive(3, rejected(2, 1, 1, None));
     n1.receive(3, reply(2, 1));
-    for index in [3, 4] {
-        n1.request("x").unwrap();
-        n1.durable();
-        n1.receive(2, accepted(2, index));
-    }
+    commit(&mut n1, 2);
+    n1.compact();
     assert_eq!(n1.node.log().snapshot().last_index, 4);
     n1.receive(3, reply(2, 2));
     assert_eq!(sent_to_n3(&n1), ["2"]);
@@ -146,4 +143,73 @@ fn a_leader_finishes_what_it_has_begun_although_it_has_a_newer_snapshot() {
     assert_eq!(sent_to_n3(&n1), [""; 0], "an answer about the old one");
     n1.receive(3, reply(4, 1));
     assert_eq!(sent_to_n3(&n1), ["1"]);
+}
+
+/// Commits more entries with n2. Returns the last index of the leader's snapshot afterwards.
+fn commit(leader: &mut Server, entries: u32) -> u64 {
+    for _ in 0..entries {
+        let index = leader.request("x").unwrap();
+        leader.durable();
+        leader.receive(2, accepted(2, index));
+    }
+    leader.node.log().snapshot().last_index
+}
+
+/// A leader whose first chunk n3 has acknowledged.
+fn sending() -> Server {
+    let mut n1 = leader();
+    n1.receive(3, rejected(2, 1, 1, None));
+    n1.receive(3, reply(2, 1));
+    n1
+}
+
+#[test]
+fn a_reply_about_a_replaced_snapshot_stops_the_leader_from_replacing_the_next() {
+    let mut n1 = leader();
+    n1.receive(3, rejected(2, 1, 1, None));
+    assert_eq!(commit(&mut n1, 2), 4, "n3 may be down");
+    n1.heartbeat();
+    n1.receive(3, reply(2, 1));
+    commit(&mut n1, 2);
+    n1.compact();
+    n1.heartbeat();
+    n1.receive(3, reply(4, 1));
+    assert_eq!(sent_to_n3(&n1), ["1"]);
+}
+
+#[test]
+fn compaction_waits_until_the_receiver_has_caught_up() {
+    let mut n1 = sending();
+    assert_eq!(commit(&mut n1, 4), 2);
+    n1.receive(3, accepted(2, 2));
+    assert_eq!(commit(&mut n1, 2), 2);
+    n1.receive(3, accepted(2, 6));
+    assert_eq!(commit(&mut n1, 0), 2);
+    n1.receive(3, accepted(2, 8));
+    assert_eq!(commit(&mut n1, 0), 8);
+}
+
+#[test]
+fn compaction_does_not_wait_for_a_receiver_that_is_silent_or_too_slow() {
+    let mut n1 = sending();
+    (0..9).for_each(|_| n1.heartbeat());
+    assert_eq!(commit(&mut n1, 2), 2);
+    n1.heartbeat();
+    assert_eq!(commit(&mut n1, 1), 4);
+
+    let mut n1 = sending();
+    commit(&mut n1, 2);
+    n1.receive(3, accepted(2, 2));
+    assert_eq!(commit(&mut n1, 2), 2);
+    n1.receive(3, accepted(2, 4));
+    assert_eq!(commit(&mut n1, 0), 6);
+}
+
+#[test]
+fn a_late_reply_does_not_restart_an_installed_snapshot() {
+    let mut n1 = sending();
+    commit(&mut n1, 1);
+    n1.receive(3, accepted(2, 2));
+    n1.receive(3, reply(2, 2));
+    assert_eq!(sent_to_n3(&n1), [""; 0]);
 }

@@ -2,7 +2,7 @@
 
 use whitewater_raft::{BackUp, Body, Install, Partial, Rules, Splice, State, View, rules};
 
-use crate::common::Command;
+use crate::common::{Command, Server};
 use crate::{Rapids, ride, run};
 
 /// Some seed makes the judge object to this table in these words.
@@ -172,10 +172,10 @@ fn a_snapshot_that_is_acknowledged_and_not_installed_is_caught() {
 }
 
 /// Runs with snapshots in three pieces; the first objection.
-fn in_pieces(rules: Rules<Command>) -> Option<String> {
+fn in_pieces(rules: Rules<Command>, happen: fn(&mut Rapids)) -> Option<String> {
     let ride_one = |seed| {
         let rapids = Rapids::new(seed, rules, 2).in_pieces(3);
-        ride(seed, rapids, Rapids::happen, Rapids::progress).err()
+        ride(seed, rapids, happen, Rapids::progress).err()
     };
     (0..200).find_map(ride_one)
 }
@@ -184,11 +184,24 @@ fn in_pieces(rules: Rules<Command>) -> Option<String> {
 #[should_panic(expected = "restores [(Snapshot")]
 fn pieces_of_two_snapshots_in_one_are_caught() {
     let arrived = |_: &View<'_, Command>, begun: Option<&Partial>| begun.map_or(0, |begun| begun.arrived);
-    in_pieces(Rules { arrived, ..Rules::PAPER });
+    in_pieces(Rules { arrived, ..Rules::PAPER }, Rapids::happen);
+}
+
+/// A random event that spares the leader, because a new leader would start every snapshot again.
+fn with_a_stable_leader(rapids: &mut Rapids) {
+    let Some(leader) = rapids.cluster.leader() else { return rapids.happen() };
+    let id = rapids.server();
+    match rapids.dice.roll(40) {
+        0 if id != leader => rapids.crash(id),
+        1..3 => rapids.restart(id),
+        3..5 => rapids.step(leader, Server::heartbeat),
+        5..8 => rapids.request(leader),
+        _ => rapids.letter(),
+    }
 }
 
 #[test]
 fn a_leader_that_never_starts_a_snapshot_again_is_caught() {
-    let wrong = in_pieces(Rules { resume_at: u32::max, ..Rules::PAPER }).unwrap();
+    let wrong = in_pieces(Rules { resume_at: u32::max, ..Rules::PAPER }, with_a_stable_leader).unwrap();
     assert!(wrong.contains("commit indexes in calm water"), "{wrong}");
 }

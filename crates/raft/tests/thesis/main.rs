@@ -10,6 +10,7 @@ mod members;
 mod pre_vote;
 mod reads;
 mod transfer;
+mod wiped_followers;
 
 use common::{Command, Server, config, no_ops, vote};
 use whitewater_raft::{Body, Extension, Features, HardState, Message, Role, Rules, Stored, Term, Time};

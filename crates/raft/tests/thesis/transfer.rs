@@ -1,8 +1,8 @@
 //! §3.10, leadership transfer.
 
-use super::common::{accepted, append, n};
+use super::common::{Effect, Server, accepted, append, n};
 use super::{MAX, extension, follower, leader};
-use whitewater_raft::{Extension, Refused, Role};
+use whitewater_raft::{Entry, Extension, Features, Index, NodeSet, Refused, Role, Unchanged};
 
 #[test]
 fn a_target_that_is_up_to_date_is_told_at_once() {
@@ -50,7 +50,7 @@ fn a_transfer_that_takes_an_election_timeout_is_given_up() {
 
 #[test]
 fn the_target_stands_at_once_and_the_old_leader_gives_way() {
-    let all = |features: &mut whitewater_raft::Features| {
+    let all = |features: &mut Features| {
         (features.pre_vote, features.check_quorum) = (true, true);
     };
     let mut n1 = follower(3, &[1], all);
@@ -67,5 +67,82 @@ fn the_target_stands_at_once_and_the_old_leader_gives_way() {
     let vote = Extension::TransferVote { last_log_index: 1, last_log_term: n1.node.current_term() };
     n1.receive(2, extension(n1.node.current_term() + 1, vote));
     assert_eq!(n1.node.role(), Role::Follower);
-    assert!(n1.did().contains(&"transferred n2 true".to_owned()));
+    assert_eq!(outcome(&n1), None, "n2 may still lose");
+    n1.receive(2, append(2, (1, 1), &[], 0));
+    assert_eq!(outcome(&n1), Some(true));
+}
+
+/// The outcome of the transfer to n2 that the last step reported.
+fn outcome(server: &Server) -> Option<bool> {
+    [true, false].into_iter().find(|done| server.out.effects.contains(&Effect::Transferred(n(2), *done)))
+}
+
+#[test]
+fn a_step_down_is_not_a_completed_transfer() {
+    let endings: [fn(&mut Server); 3] = [
+        Server::timeout,
+        |n1| n1.receive(3, append(2, (1, 1), &[], 0)),
+        |n1| n1.receive(3, extension(2, Extension::TimeoutNow)),
+    ];
+    for ending in endings {
+        let mut n1 = leader(3, |features| (features.pre_vote, features.check_quorum) = (true, true));
+        n1.step(|node, out| node.transfer(n(2), out));
+        n1.node.set_clock(2 * MAX);
+        n1.heartbeat();
+        assert_eq!((n1.node.role(), outcome(&n1)), (Role::Follower, None));
+        ending(&mut n1);
+        assert_eq!(outcome(&n1), Some(false));
+        n1.receive(2, append(5, (1, 1), &[], 0));
+        assert_eq!(outcome(&n1), None, "a transfer has one outcome");
+    }
+}
+
+fn with_members(features: &mut Features) {
+    (features.check_quorum, features.members) = (true, true);
+}
+
+fn remove_n3(server: &mut Server) -> Result<Index, Unchanged> {
+    server.step(|node, out| node.change_members([n(1), n(2)].into_iter().collect(), NodeSet::default(), out))
+}
+
+#[test]
+fn timeout_now_waits_until_the_target_has_the_final_configuration() {
+    let mut n1 = leader(3, with_members);
+    n1.receive(2, accepted(1, 1));
+    assert_eq!(remove_n3(&mut n1), Ok(2));
+    n1.durable();
+    assert!(n1.step(|node, out| node.transfer(n(2), out)));
+    for (index, expected) in [(2, false), (3, true)] {
+        n1.receive(2, accepted(1, index));
+        assert_eq!(n1.sent().contains(&"-> n2 TimeoutNow@1".to_owned()), expected, "index {index}");
+    }
+}
+
+#[test]
+fn a_membership_change_waits_for_a_transfer() {
+    let mut n1 = leader(3, with_members);
+    n1.receive(2, accepted(1, 1));
+    n1.step(|node, out| node.transfer(n(2), out));
+    assert_eq!(remove_n3(&mut n1), Err(Unchanged::TooEarly));
+    n1.node.set_clock(2 * MAX);
+    n1.receive(2, accepted(1, 1));
+    n1.heartbeat();
+    assert_eq!(remove_n3(&mut n1), Ok(2));
+}
+
+#[test]
+fn only_a_voter_obeys_timeout_now() {
+    for (members, expected) in [
+        ("members 1 2", Role::Candidate),
+        ("members 2 3 learning 1", Role::Follower),
+        ("members 2 3", Role::Follower),
+    ] {
+        for commit_index in [1, 2] {
+            let mut n1 = follower(3, &[1], with_members);
+            let entry = Entry { term: 1, command: Some(members.to_owned()) };
+            n1.receive(2, append(1, (1, 1), &[entry], commit_index));
+            n1.receive(2, extension(1, Extension::TimeoutNow));
+            assert_eq!(n1.node.role(), expected, "{members}, commit index {commit_index}");
+        }
+    }
 }

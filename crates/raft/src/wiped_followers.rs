@@ -1,0 +1,52 @@
+//! Repairs a follower that has lost acknowledged entries, if `Features::recover_wiped` is on.
+//!
+//! A rejection at matchIndex proves nothing, because it may be older than the acknowledgement. So the leader
+//! asks again with a MatchCheck, which is certainly newer, and resets matchIndex only if that fails too.
+
+use crate::effects::Effects;
+use crate::message::Extension;
+use crate::node::Node;
+use crate::progress::Progress;
+use crate::types::{Index, NodeId, Term};
+
+impl<C: Clone> Node<C> {
+    /// Sends a MatchCheck if a follower has rejected the last entry that it acknowledged. If that entry is
+    /// compacted, the follower receives a snapshot anyway.
+    pub(crate) fn check_match(&self, slot: usize, rejected: Index, out: &mut impl Effects<C>) {
+        let match_index = self.state.progress[slot].match_index;
+        if rejected == match_index
+            && match_index > 0
+            && let Some(match_term) = self.state.log.term_at(match_index)
+        {
+            self.send_extension(
+                self.state.voters[slot],
+                Extension::MatchCheck { match_index, match_term },
+                out,
+            );
+        }
+    }
+
+    /// Tells the current leader if the entry is missing.
+    pub(crate) fn receive_match_check(
+        &mut self,
+        from: NodeId,
+        term: Term,
+        (match_index, match_term): (Index, Term),
+        out: &mut impl Effects<C>,
+    ) {
+        if term == self.state.current_term && !self.state.log.holds(match_index, match_term) {
+            self.persist(None, out);
+            self.send_extension(from, Extension::MatchLost { match_index }, out);
+        }
+    }
+
+    /// Forgets what the follower has acknowledged. The next heartbeat probes its log.
+    pub(crate) fn receive_match_lost(&mut self, from: NodeId, term: Term, match_index: Index) {
+        let is_current = term == self.state.current_term
+            && self.state.progress(from).is_some_and(|progress| progress.match_index == match_index);
+        if let Some(slot) = self.state.slot(from).filter(|_| is_current) {
+            self.state.progress[slot] = Progress::new(match_index);
+            self.pieces.retain_receivers(|node| node != from);
+        }
+    }
+}
