@@ -25,7 +25,7 @@ use whitewater_check::property::Property;
 use whitewater_report::zoo::{Hunted, Looked, document, json_lines, markdown, table};
 use whitewater_sim::scenario::Scenario;
 use whitewater_systems::Listed;
-use whitewater_systems::bugs::{BUGS, Bug, Hunt, SYSTEM, find};
+use whitewater_systems::bugs::{BUGS, Bug, Hunt, SYSTEM, campaigns, find};
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
 
 /// Runs the command `zoo`.
@@ -103,12 +103,13 @@ fn command(zoo: &Zoo) -> String {
 }
 
 /// The campaign in this folder. Only the oldest four must be there; for the others, the built-in ones are used.
-fn campaign(folder: &Path, hunt: Hunt) -> PathBuf {
-    let own = folder.join(hunt.name());
-    let must_be = matches!(hunt, Hunt::Small | Hunt::Snapshots | Hunt::Default | Hunt::Liveness);
+fn campaign(folder: &Path, name: &str) -> PathBuf {
+    let own = folder.join(name);
+    let must_be =
+        [Hunt::Small, Hunt::Snapshots, Hunt::Default, Hunt::Liveness].map(Hunt::name).contains(&name);
     match must_be || own.with_extension("json").exists() {
         true => own,
-        false => Path::new(CAMPAIGNS).join(hunt.name()),
+        false => Path::new(CAMPAIGNS).join(name),
     }
 }
 
@@ -117,7 +118,7 @@ const HONESTY: Honesty = Honesty { after: HONEST_AFTER, at: HONEST_IN };
 
 /// The settings and scenarios of the search.
 struct Ground {
-    /// The scenarios, in the order of [`Hunt::ALL`].
+    /// The scenarios, in the order of [`campaigns`].
     scenarios: Vec<Scenario>,
     runner: MakeRunner,
     how: Hunting,
@@ -139,7 +140,7 @@ impl Ground {
             say(format_args!("error: this binary does not include the built-in Raft; run `whitewater zoo`"));
             return Err(Exit::Usage);
         };
-        let paths = Hunt::ALL.map(|hunt| campaign(&zoo.scenarios, hunt));
+        let paths: Vec<_> = campaigns().map(|name| campaign(&zoo.scenarios, name)).collect();
         let loaded = load(Wanted { paths: &paths, ..Wanted::default() }, true)?;
         let how = Hunting { campaigns: zoo.campaigns, seeds: zoo.seeds, threads: zoo.threads.count() };
         let scenarios = loaded.into_iter().map(|loaded| loaded.scenario).collect();
@@ -156,11 +157,11 @@ impl Ground {
     /// Looks for the bug with this name, or for all bugs and in the correct node.
     fn hunt_all(&self, name: Option<&str>, common: &Common, stop: &AtomicBool) -> Vec<Looked> {
         let wanted = BUGS.iter().filter(|bug| name.is_none_or(|name| bug.name == name));
-        let correct = Hunt::ALL.iter().filter(|_| name.is_none());
+        let correct = campaigns().filter(|_| name.is_none());
         let total = (wanted.clone().count() + correct.clone().count()) as u128;
         let mut progress = Progress::new(total, common);
         let mut hunted: Vec<Looked> = Vec::new();
-        let mut done = |one: Hunted, place: Hunt| {
+        let mut done = |one: Hunted, place: &str| {
             let stories = self.stories(one.bug, place, stop);
             let untried = self.untried(&one, place, stop);
             hunted.push(Looked { hunted: one, stories, untried });
@@ -168,18 +169,18 @@ impl Ground {
             progress.update(hunted.len() as u128, total, unwell);
         };
         wanted.take_while(|_| !stop.load(Ordering::Relaxed)).for_each(|bug| {
-            done(self.bug(bug, stop), bug.hunted_in);
+            done(self.bug(bug, stop), bug.campaign());
         });
         correct
             .take_while(|_| !stop.load(Ordering::Relaxed))
-            .for_each(|hunt| done(self.nothing(*hunt, stop), *hunt));
+            .for_each(|hunt| done(self.nothing(hunt, stop), hunt));
         hunted
     }
 
     fn bug(&self, bug: &'static Bug, stop: &AtomicBool) -> Hunted {
         let overrides = Overrides { system: None, bug: Some(bug.name.to_owned()) };
-        let batch = self.batch(bug.hunted_in, &overrides);
-        let (bag, hunt_ms) = timed(|| self.hunt(&batch, bug.hunted_in, bug.properties, stop));
+        let batch = self.batch(bug.campaign(), &overrides);
+        let (bag, hunt_ms) = timed(|| self.hunt(&batch, bug.campaign(), bug.properties, stop));
         let (smallest, shrink_ms) = timed(|| self.smallest(&batch, &bag, stop));
         Hunted {
             bug: Some(bug.name),
@@ -187,7 +188,7 @@ impl Ground {
             section: bug.section,
             properties: bug.properties.to_vec(),
             seen: bug.seen,
-            campaign: bug.hunted_in.name(),
+            campaign: bug.campaign(),
             bag,
             smallest,
             hunt_ms,
@@ -196,7 +197,7 @@ impl Ground {
     }
 
     /// Checks the correct node, in which no property may be violated.
-    fn nothing(&self, place: Hunt, stop: &AtomicBool) -> Hunted {
+    fn nothing(&self, place: &'static str, stop: &AtomicBool) -> Hunted {
         let overrides = Overrides::default();
         let batch = self.batch(place, &overrides);
         let (bag, hunt_ms) = timed(|| self.hunt(&batch, place, &Property::ALL, stop));
@@ -206,7 +207,7 @@ impl Ground {
             section: "",
             properties: Vec::new(),
             seen: &[],
-            campaign: place.name(),
+            campaign: place,
             bag,
             smallest: None,
             hunt_ms,
@@ -215,14 +216,14 @@ impl Ground {
     }
 
     /// Checks explanations of failing runs.
-    fn stories(&self, bug: Option<&str>, place: Hunt, stop: &AtomicBool) -> Option<Stories> {
+    fn stories(&self, bug: Option<&str>, place: &str, stop: &AtomicBool) -> Option<Stories> {
         let overrides = Overrides { system: None, bug: bug.map(str::to_owned) };
         let batch = self.batch(place, &overrides);
         stories(&batch, HONESTY, (self.stories, self.how.threads), stop).ok()
     }
 
     /// In how many of the campaigns that missed a bug it changed nothing.
-    fn untried(&self, one: &Hunted, place: Hunt, stop: &AtomicBool) -> usize {
+    fn untried(&self, one: &Hunted, place: &str, stop: &AtomicBool) -> usize {
         let overrides = Overrides { system: None, bug: one.bug.map(str::to_owned) };
         match one.bug {
             Some(_) => untried(&self.batch(place, &overrides), &one.bag, HONESTY, &self.how, stop),
@@ -231,14 +232,14 @@ impl Ground {
     }
 
     /// The scenario of a campaign with its system. The search chooses the seeds itself.
-    fn batch<'a>(&'a self, place: Hunt, overrides: &'a Overrides) -> Batch<'a> {
-        let scenario = Hunt::ALL.iter().zip(&self.scenarios).find(|(hunt, _)| **hunt == place);
+    fn batch<'a>(&'a self, place: &str, overrides: &'a Overrides) -> Batch<'a> {
+        let scenario = campaigns().zip(&self.scenarios).find(|(hunt, _)| *hunt == place);
         let (_, scenario) = scenario.expect("every campaign was read");
         Batch { scenario, seeds: SeedRange::one(1), overrides, runner: self.runner }
     }
 
-    fn hunt(&self, batch: &Batch<'_>, place: Hunt, properties: &[Property], stop: &AtomicBool) -> Bag {
-        let (quarry, seeds) = if place == Hunt::Liveness {
+    fn hunt(&self, batch: &Batch<'_>, place: &str, properties: &[Property], stop: &AtomicBool) -> Bag {
+        let (quarry, seeds) = if place == Hunt::Liveness.name() {
             (Quarry::Delay, self.how.seeds.min(SIZES[SIZES.len() - 1]))
         } else {
             (Quarry::Violation(properties), self.how.seeds)

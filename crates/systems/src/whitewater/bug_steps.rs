@@ -5,7 +5,8 @@
 //! things in a step, the mistake has changed this step. After that, both copies continue from the state of the planted
 //! one.
 
-use crate::whitewater::members::{command_for, members_in, members_of, set_of};
+use crate::whitewater::members::{command_for, members_in, members_of, set_of, shown};
+use crate::whitewater::tables::Tables;
 use crate::whitewater::{Driver, Server, Wire};
 use std::fmt::{self, Write};
 use whitewater_check::membership::Membership;
@@ -15,7 +16,6 @@ use whitewater_raft::log::Log;
 use whitewater_raft::members::Members;
 use whitewater_raft::message::{Body, Extension, Message};
 use whitewater_raft::node::{Node, Refused};
-use whitewater_raft::rules::Rules;
 use whitewater_raft::types as raft;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Event;
@@ -47,7 +47,7 @@ impl Limits {
 #[derive(Debug)]
 pub(super) struct Truth {
     limits: Limits,
-    rules: Rules<Command>,
+    rules: Tables,
     driver: Driver,
     planted: Node<Command>,
     paper: Node<Command>,
@@ -57,7 +57,7 @@ impl Truth {
     /// `paper` was started with the paper's rules, because some rules matter only at the start.
     pub(super) fn new(
         limits: Limits,
-        (rules, driver): (Rules<Command>, Driver),
+        (rules, driver): (Tables, Driver),
         mut paper: Node<Command>,
     ) -> Box<Self> {
         paper.mark_log_seen();
@@ -68,14 +68,14 @@ impl Truth {
     pub(super) fn beside(mut self: Box<Self>, node: &Node<Command>) -> Box<Self> {
         self.planted = node.clone();
         self.planted.mark_log_seen();
-        self.planted.set_rules(self.rules);
+        self.rules.install(&mut self.planted);
         self
     }
 }
 
 fn with_paper_rules(node: &Node<Command>) -> Node<Command> {
     let mut paper = node.clone();
-    paper.set_rules(Rules::PAPER);
+    Tables::CORRECT.install(&mut paper);
     paper
 }
 
@@ -116,7 +116,7 @@ impl Server {
         self.compare(effects, |server, node, _| {
             let mut did = Did::with(None, server.desk.options.snapshot_pieces);
             let taken = node.change_members(set_of(wanted.voters), set_of(wanted.learners), &mut did);
-            did.note(&taken);
+            did.note(&taken.map(|index| (index, acknowledges(node, wanted))));
             did.hash
         });
     }
@@ -141,10 +141,10 @@ impl Server {
         let Some(mut truth) = self.truth.take() else { return };
         let honest = truth.limits.are_reached(effects.step());
         let (rules, driver) =
-            if honest { (Rules::PAPER, Driver::Honest) } else { (truth.rules, truth.driver) };
-        self.node.set_rules(rules);
+            if honest { (Tables::CORRECT, Driver::Honest) } else { (truth.rules, truth.driver) };
+        rules.install(&mut self.node);
         self.desk.driver = driver;
-        truth.planted.set_rules(rules);
+        rules.install(&mut truth.planted);
         if self.desk.notes.failed {
             effects.mistaken();
         }
@@ -191,8 +191,14 @@ impl Server {
             Event::Durable(up_to) => node.durable(durable(*up_to), &mut did),
             Event::DiskFailed => {}
         }
+        did.note(&self.wanted.map(|wanted| acknowledges(node, wanted)));
         did.hash
     }
+}
+
+/// Returns true if the driver would report the change to `wanted` as complete.
+fn acknowledges(node: &Node<Command>, wanted: Membership) -> bool {
+    node.settled_members().map(shown) == Some(wanted)
 }
 
 /// The state that must be equal before two copies can be compared again.

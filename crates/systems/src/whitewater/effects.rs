@@ -281,6 +281,10 @@ impl Sink<Command> for Out<'_, '_> {
         self.desk.options.snapshot_pieces
     }
 
+    fn keep_piece_of(&mut self, snapshot: &raft::Snapshot, piece: u32, pieces: u32) {
+        self.effects.store_chunk(snapshot.last_index, piece + 1, pieces);
+    }
+
     fn restore(&mut self, snapshot: &raft::Snapshot) {
         let DriverState { driver, notes, .. } = &mut *self.desk;
         let snapshot = snapshot_of(snapshot);
@@ -333,8 +337,11 @@ impl Sink<Command> for Out<'_, '_> {
     }
 
     fn transferred(&mut self, to: raft::NodeId, is_over: bool) {
-        let outcome = if is_over { Transferred::Done } else { Transferred::GaveUp };
-        self.effects.transferred(NodeId(to.0), outcome);
+        if is_over {
+            self.effects.transfer_completed(NodeId(to.0));
+        } else {
+            self.effects.transferred(NodeId(to.0), Transferred::GaveUp);
+        }
     }
 }
 

@@ -21,6 +21,7 @@ mod effects;
 mod faulty_messages;
 mod members;
 mod options;
+mod tables;
 mod wire;
 
 pub use crate::whitewater::driver::Driver;
@@ -30,6 +31,7 @@ pub use crate::whitewater::wire::Wire;
 use crate::whitewater::bug_steps::{Did, Truth};
 use crate::whitewater::effects::{DriverState, Out};
 use crate::whitewater::options::Options;
+use crate::whitewater::tables::Tables;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
@@ -37,7 +39,7 @@ use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_raft::message::{Body, Message};
 use whitewater_raft::node::{Node, Refused};
 use whitewater_raft::quorum::majority;
-use whitewater_raft::rules::Rules;
+use whitewater_raft::rules::{FeatureRules, Rules};
 use whitewater_raft::types as raft;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
@@ -48,7 +50,7 @@ use whitewater_sim::words::{HardState, NotLeader, Timer, Transferred};
 /// Whitewater's own node as a system under test, with the rules and options that a scenario sets.
 #[derive(Clone, Copy, Debug)]
 pub struct Whitewater {
-    rules: Rules<Command>,
+    rules: Tables,
     has_custom_rules: bool,
     driver: Driver,
     options: Options,
@@ -58,7 +60,13 @@ impl Whitewater {
     /// The same system with another table of rules.
     #[must_use]
     pub fn with_rules(self, rules: Rules<Command>) -> Self {
-        Self { rules, has_custom_rules: true, ..self }
+        Self { rules: Tables { core: rules, ..self.rules }, has_custom_rules: true, ..self }
+    }
+
+    /// The same system with another table of feature rules.
+    #[must_use]
+    pub fn with_feature_rules(self, features: FeatureRules<Command>) -> Self {
+        Self { rules: Tables { features, ..self.rules }, has_custom_rules: true, ..self }
     }
 }
 
@@ -87,7 +95,7 @@ impl System for Whitewater {
         let options = &self.options;
         let honest = options.limits.is_some_and(|limits| limits.are_reached(effects.step()));
         let (rules, driver) = match (honest, self.driver) {
-            (true, _) => (Rules::PAPER, Driver::Honest),
+            (true, _) => (Tables::CORRECT, Driver::Honest),
             (false, Driver::RestoresOnlyItsOwn) if options.snapshot_every == u64::MAX => {
                 (self.rules, Driver::RestoresNothingAtStart)
             }
@@ -103,20 +111,7 @@ impl System for Whitewater {
             entries_per_append: options.entries_per_append,
             snapshot_every: options.snapshot_every,
         };
-        let stored = raft::Stored {
-            hard_state: raft::HardState {
-                current_term: hard_state.term,
-                voted_for: hard_state.vote.map(|node| raft::NodeId(node.0)),
-            },
-            snapshot: raft::Snapshot {
-                last_index: boot.snapshot.last_index,
-                last_term: boot.snapshot.last_term,
-                state: boot.snapshot.state.0,
-            },
-            entries: with_room(
-                log.iter().map(|entry| raft::Entry { term: entry.term, command: entry.command }),
-            ),
-        };
+        let stored = stored(hard_state, &boot, &log);
         let mut desk = DriverState::new(driver, boot.heartbeat, *options);
         desk.recovered(boot.snapshot.last_index, &log, effects);
         let (features, now) =
@@ -133,7 +128,8 @@ impl System for Whitewater {
             Truth::new(limits, (self.rules, self.driver), paper)
         });
         let out = &mut Out { desk: &mut desk, effects };
-        let mut node = Node::start_with(features, now, config, rules, stored, out);
+        let mut node = Node::start_with(features, now, config, rules.core, stored, out);
+        node.set_feature_rules(rules.features);
         if let Cow::Borrowed(_) = log {
             // The log equals the one on disk, so no entry counts as changed.
             node.mark_log_seen();
@@ -161,6 +157,22 @@ impl System for Whitewater {
             (false, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Members],
             (true, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Leases, Ability::Members],
         }
+    }
+}
+
+/// The recovered state in the types of the node.
+fn stored(hard_state: HardState, boot: &StartState<'_>, log: &[Entry]) -> raft::Stored<Command> {
+    raft::Stored {
+        hard_state: raft::HardState {
+            current_term: hard_state.term,
+            voted_for: hard_state.vote.map(|node| raft::NodeId(node.0)),
+        },
+        snapshot: raft::Snapshot {
+            last_index: boot.snapshot.last_index,
+            last_term: boot.snapshot.last_term,
+            state: boot.snapshot.state.0,
+        },
+        entries: with_room(log.iter().map(|entry| raft::Entry { term: entry.term, command: entry.command })),
     }
 }
 
@@ -438,6 +450,10 @@ impl Observe for Server {
 
     fn leads_unheard(&self) -> Option<Nanos> {
         self.leads_unheard
+    }
+
+    fn has_strict_lease(&self) -> bool {
+        true
     }
 
     fn membership(&self) -> Option<Membership> {

@@ -37,6 +37,8 @@ pub(super) struct Options {
     pub(super) single_changes: bool,
     /// In how many pieces a snapshot is sent.
     pub(super) snapshot_pieces: u32,
+    /// Whether a leader repairs a follower that has lost acknowledged entries.
+    pub(super) recover_wiped: bool,
     pub(super) limits: Option<Limits>,
 }
 
@@ -54,13 +56,14 @@ impl Default for Options {
             members: 0,
             single_changes: false,
             snapshot_pieces: 1,
+            recover_wiped: false,
             limits: None,
         }
     }
 }
 
 /// The names of all options, for the message about an unknown one.
-const NAMES: [&str; 11] = [
+const NAMES: [&str; 12] = [
     "entries_per_append",
     "snapshot_every",
     "pre_vote",
@@ -72,6 +75,7 @@ const NAMES: [&str; 11] = [
     "members",
     "single_changes",
     "snapshot_pieces",
+    "recover_wiped",
 ];
 
 impl Options {
@@ -106,6 +110,7 @@ impl Options {
             ("lease_drift", 0..=10_000) => self.lease_drift = value as u32,
             ("max_in_flight", _) => self.max_in_flight = value,
             (MEMBERS, _) => self.members = u8::try_from(value).unwrap_or(u8::MAX),
+            ("recover_wiped", _) => self.recover_wiped = switch()?,
             ("single_changes", _) => self.single_changes = switch()?,
             ("snapshot_pieces", 1..=1_000) => self.snapshot_pieces = value as u32,
             (HONEST_AFTER, step) => self.limits.get_or_insert_default().honest_after = step,
@@ -136,6 +141,7 @@ impl Options {
         features.check_quorum = self.check_quorum;
         features.lease_drift = self.lease_reads.then_some(self.lease_drift);
         features.max_in_flight = self.max_in_flight;
+        features.recover_wiped = self.recover_wiped;
         features.members = self.members > 0;
         features.single_changes = self.single_changes;
         (features.election_timeout_min, features.election_timeout_max) = boot.election_timeout;

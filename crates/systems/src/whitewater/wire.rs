@@ -142,6 +142,8 @@ fn kind(extension: Extension) -> Kind {
         Extension::Heartbeat { .. } => "Heartbeat",
         Extension::HeartbeatReply { .. } => "HeartbeatReply",
         Extension::PieceReply { .. } => "PieceReply",
+        Extension::MatchCheck { .. } => "MatchCheck",
+        Extension::MatchLost { .. } => "MatchLost",
         Extension::Piece { .. } | _ => return Kind::Other,
     };
     MessageName::new(name).map_or(Kind::Other, Kind::Named)

@@ -11,7 +11,7 @@ use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::{Settling, Verdict};
-use whitewater_systems::bugs::{BUGS, Bug, Hunt, find};
+use whitewater_systems::bugs::{BUGS, Bug, campaigns, find};
 use whitewater_systems::whitewater::Whitewater;
 
 /// What shows a bug.
@@ -178,24 +178,24 @@ struct Hunters {
 
 impl Hunters {
     fn new() -> Self {
-        let read = |hunt: Hunt| {
-            let file = format!("../../scenarios/campaign/{}.json", hunt.name());
+        let read = |name: &'static str| {
+            let file = format!("../../scenarios/campaign/{name}.json");
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
             let text = fs::read_to_string(path).expect("the campaign can be read");
-            let scenario = Scenario::parse(hunt.name(), &text);
-            (hunt.name(), scenario.unwrap_or_else(|mistakes| panic!("{}", mistakes[0])))
+            let scenario = Scenario::parse(name, &text);
+            (name, scenario.unwrap_or_else(|mistakes| panic!("{}", mistakes[0])))
         };
-        let scenarios = Hunt::ALL.map(read).into();
+        let scenarios = campaigns().map(read).collect();
         Self { scenarios, course: Simulation::new() }
     }
 
-    fn run(&mut self, place: Hunt, seed: u64, bug: Option<&Bug>) -> Verdict {
+    fn run(&mut self, place: &str, seed: u64, bug: Option<&Bug>) -> Verdict {
         let settings = Settings { keep: Keep::Nothing, ..Settings::default() };
         self.run_so(place, seed, bug, &settings)
     }
 
-    fn run_so(&mut self, place: Hunt, seed: u64, bug: Option<&Bug>, settings: &Settings) -> Verdict {
-        let mut plan = self.scenarios[place.name()].plan(seed);
+    fn run_so(&mut self, place: &str, seed: u64, bug: Option<&Bug>, settings: &Settings) -> Verdict {
+        let mut plan = self.scenarios[place].plan(seed);
         plan.system.bug = bug.map(|bug| bug.name.to_owned());
         self.course.run(plan, settings).expect("our node has every bug of the table")
     }
@@ -230,7 +230,7 @@ fn every_bug_is_caught_by_what_is_named_for_it() {
     let mut hunters = Hunters::new();
     for (name, seed, signs) in PINS {
         let bug = find(name).expect("it is planted");
-        let verdict = hunters.run(bug.hunted_in, *seed, Some(bug));
+        let verdict = hunters.run(bug.campaign(), *seed, Some(bug));
         let found: Vec<_> = verdict.found().map(|finding| finding.property).collect();
         assert!(
             !found.contains(&Property::Audit),
@@ -251,7 +251,7 @@ fn a_run_is_the_same_whether_or_not_it_is_checked_whatever_is_planted() {
         let bug = find(name).expect("it is planted");
         let mut ladder = |checks| {
             let settings = Settings { checks, ladder: true, keep: Keep::Nothing, ..Settings::default() };
-            hunters.run_so(bug.hunted_in, *seed, Some(bug), &settings).ladder
+            hunters.run_so(bug.campaign(), *seed, Some(bug), &settings).ladder
         };
         let (checked, unchecked) = (ladder(true), ladder(false));
         let differs = checked.iter().zip(&unchecked).position(|(one, other)| one != other);
@@ -264,7 +264,7 @@ fn a_run_is_the_same_whether_or_not_it_is_checked_whatever_is_planted() {
 fn the_correct_node_shows_nothing_where_bugs_are_caught() {
     let mut hunters = Hunters::new();
     for (name, seed, signs) in PINS {
-        let verdict = hunters.run(find(name).expect("it is planted").hunted_in, *seed, None);
+        let verdict = hunters.run(find(name).expect("it is planted").campaign(), *seed, None);
         assert_eq!(verdict.found().count(), 0, "seed {seed} of {name}: {:?}", verdict.found().next());
         assert!(!signs.iter().any(|sign| shows(&verdict, *sign)), "seed {seed} of {name}: {signs:?}");
     }
@@ -276,7 +276,7 @@ fn of_two_mistakes_that_are_planted_together_neither_alone_breaks_a_promise() {
     let pairs = PINS.iter().filter_map(|(name, seed, _)| Some((name.split_once('+')?, name, seed)));
     let mut seen = 0;
     for ((one, other), both, seed) in pairs {
-        let place = find(both).expect("it is planted").hunted_in;
+        let place = find(both).expect("it is planted").campaign();
         let breaks =
             [one, other, *both].map(|bugs| hunters.run(place, *seed, find(bugs)).violation.is_some());
         assert_eq!(breaks, [false, false, true], "{both}, seed {seed}");

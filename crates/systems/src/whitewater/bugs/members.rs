@@ -163,7 +163,7 @@ pub(super) const SNAPSHOT_WITHOUT_MEMBERS: Bug = Bug {
     name: "snapshot-without-members",
     about: "Snapshots omit the configuration, so a node that restores one loses its membership list.",
     section: "§7",
-    properties: &[Property::Progress],
+    properties: &[Property::MembersFromLog, Property::Progress],
     seen: &["moby/swarmkit#238", "apache/ratis#253"],
     hunted_in: Hunt::Membership,
     plant: Plant::Driver(Driver::SnapshotsWithoutMembers),

@@ -14,10 +14,12 @@
 //! | PreVote, CheckQuorum, leadership transfer | `leadership` |
 //! | reads without a log entry | `reads` |
 //! | changes of the members | `members` |
+//! | features in combination | `combined` |
 //! | progress, without a violation of safety | `progress` |
 //! | two mistakes of which each alone breaks no promise | `pairs` |
 
 mod clients;
+mod combined;
 mod elections;
 mod leadership;
 mod members;
@@ -30,10 +32,11 @@ mod storage;
 
 use crate::Listed;
 use crate::whitewater::Driver;
+use crate::whitewater::tables::Tables;
 use std::mem;
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
-use whitewater_raft::rules::Rules;
+use whitewater_raft::rules::{FeatureRules, Rules};
 use whitewater_sim::replica::Unsupported;
 
 /// The system in which the bugs can be planted.
@@ -59,10 +62,23 @@ pub struct Bug {
     /// Public reports of the same mistake: issues and pull requests on GitHub, as `owner/repository#number`. Empty if
     /// no report was found.
     pub seen: &'static [&'static str],
-    /// The campaign that must find the mistake.
+    /// The closest campaign that [`Hunt`] can name. [`Bug::campaign`] is the one that must find the bug.
     pub hunted_in: Hunt,
     /// How the mistake is planted.
     pub plant: Plant,
+}
+
+impl Bug {
+    /// The name of the campaign that must find the bug: one of [`campaigns`].
+    #[must_use]
+    pub fn campaign(&self) -> &'static str {
+        combined::find(self.name).map_or(self.hunted_in.name(), |_| combined::CAMPAIGN)
+    }
+}
+
+/// The names of all campaigns that search for bugs, including those that [`Hunt`] cannot name.
+pub fn campaigns() -> impl Iterator<Item = &'static str> + Clone {
+    Hunt::ALL.into_iter().map(Hunt::name).chain([combined::CAMPAIGN])
 }
 
 /// A campaign that searches for bugs.
@@ -134,7 +150,8 @@ impl Hunt {
 /// How a bug is planted.
 #[derive(Clone, Copy, Debug)]
 pub enum Plant {
-    /// One rule of the paper's table is replaced.
+    /// One rule is replaced. If it is one of the [`FeatureRules`], this function changes nothing: plant the
+    /// bug by its name.
     Rule(fn(&mut Rules<Command>)),
     /// The driver makes a mistake.
     Driver(Driver),
@@ -149,14 +166,16 @@ pub fn find(name: &str) -> Option<&'static Bug> {
 }
 
 /// The table of rules and the driver with these bugs.
-pub(super) fn planted<'a>(
-    names: impl Iterator<Item = &'a str>,
-) -> Result<(Rules<Command>, Driver), Unsupported> {
+pub(super) fn planted<'a>(names: impl Iterator<Item = &'a str>) -> Result<(Tables, Driver), Unsupported> {
     // Each use of a constant may give its functions other addresses, so all tables are copies of one value.
     let paper = Rules::PAPER;
     let (mut rules, mut driver) = (paper, Driver::Honest);
+    let mut features = FeatureRules::THESIS;
     for name in names {
         let bug = find(name).ok_or_else(|| Unsupported(format!("whitewater has no bug `{name}`")))?;
+        if let Some(combined) = combined::find(name) {
+            (combined.replace)(&mut features);
+        }
         let clash = match bug.plant {
             Plant::Rule(replace) => {
                 let mut alone = paper;
@@ -177,7 +196,7 @@ pub(super) fn planted<'a>(
             )));
         }
     }
-    Ok((rules, driver))
+    Ok((Tables { core: rules, features }, driver))
 }
 
 /// The option without which this bug changes nothing, and the least value that it must have. Planting the bug sets it.
@@ -212,6 +231,7 @@ pub const BUGS: &[Bug] = &[
     clients::APPLIES_RETRY_TWICE,
     progress::CANDIDATE_IGNORES_LEADER,
     progress::CANDIDATE_WAITS_FOR_EVER,
+    combined::CHANGE_DONE_BEFORE_COMMIT.bug,
     members::CHANGES_BEFORE_ITS_FIRST_COMMIT,
     members::CHANGES_TWICE_AT_ONCE,
     elections::CLEARS_VOTE_ON_STEP_DOWN,
@@ -257,6 +277,7 @@ pub const BUGS: &[Bug] = &[
     progress::IGNORES_HIGHER_TERM_REPLY,
     members::IGNORES_INHERITED_MEMBERS,
     storage::IGNORES_WRITE_ERRORS,
+    combined::INHERITED_JOINT_STAYS.bug,
     snapshots::INSTALL_DROPS_TAIL,
     snapshots::INSTALL_KEEPS_CONFLICTING_TAIL,
     snapshots::INSTALLS_OLD_SNAPSHOT,
@@ -264,12 +285,15 @@ pub const BUGS: &[Bug] = &[
     replication::KEEPS_CONFLICTING_TAIL,
     members::KEEPS_TRUNCATED_MEMBERS,
     elections::KEEPS_VOTE_IN_THREE_BITS,
+    combined::LATE_PRE_VOTE_STARTS_ELECTION.bug,
     replication::LEADER_BACKS_UP_ITS_OWN_LOG,
     members::LEADS_AFTER_ITS_REMOVAL,
     progress::LEADS_ON_IN_ITS_TERM,
     leadership::LEADS_WITHOUT_A_MAJORITY,
+    combined::LEARNERS_CONFIRM_READS.bug,
     reads::LEASE_ALLOWS_FOR_ONE_CLOCK,
     reads::LEASE_FROM_THE_ANSWER,
+    combined::LEASE_FROM_THE_REPEAT.bug,
     reads::LEASE_GROWS_WITH_DRIFT,
     reads::LEASE_IGNORES_DRIFT,
     reads::LEASE_OUTLIVES_TRANSFER,
@@ -349,7 +373,7 @@ mod tests {
         assert_eq!(refusal("votes-twice+forgets-vote+commits-older-term"), None);
         let (rules, driver) = planted(["votes-twice", "skips-replay"].into_iter()).expect("they get along");
         assert_eq!(
-            (rules.replaced(&Rules::PAPER).any(|rule| rule == "grant_vote"), driver),
+            (rules.core.replaced(&Rules::PAPER).any(|rule| rule == "grant_vote"), driver),
             (true, Driver::SkipsReplay)
         );
         for (names, why) in [

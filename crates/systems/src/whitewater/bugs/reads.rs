@@ -8,7 +8,7 @@ use whitewater_raft::features::Lease;
 use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::rules::lease_until;
 
-const STALE: &[Property] = &[Property::Linearizability, Property::LogOrder, Property::FreshReads];
+pub(super) const STALE: &[Property] = &[Property::Linearizability, Property::LogOrder, Property::FreshReads];
 
 pub(super) const CONFIRMS_ALONE: Bug = Bug {
     name: "confirms-alone",

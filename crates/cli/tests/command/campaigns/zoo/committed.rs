@@ -10,7 +10,7 @@ use whitewater_campaign::smallest::Smallest;
 use whitewater_campaign::truth::Stories;
 use whitewater_campaign::zoo::{Bag, Caught, Sighting};
 use whitewater_report::zoo::{Hunted, Looked, markdown};
-use whitewater_systems::bugs::{BUGS, Hunt, find};
+use whitewater_systems::bugs::{self, BUGS, find};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -23,7 +23,7 @@ fn every_planted_bug_has_a_current_row() {
         let row = rows.iter().find(|row| row["bug"] == name);
         let row = row.unwrap_or_else(|| panic!("reports/zoo.json has no row for {name}; run `make zoo`"));
         let current = [
-            ("campaign", json!(bug.hunted_in.name())),
+            ("campaign", json!(bug.campaign())),
             ("properties", bug.properties.iter().map(|property| property.name()).collect()),
             ("section", json!(bug.section)),
             ("seen", json!(bug.seen)),
@@ -64,7 +64,7 @@ fn string(value: &Value) -> &str {
 /// The recorded figures of a row, with the current description of its bug.
 fn result(row: &Value) -> Looked {
     let bug = row["bug"].as_str().map(|name| find(name).expect("the bug exists"));
-    let campaign = Hunt::ALL.into_iter().map(Hunt::name).find(|name| row["campaign"] == *name);
+    let campaign = bugs::campaigns().find(|name| row["campaign"] == *name);
     let hunted = Hunted {
         bug: bug.map(|bug| bug.name),
         about: bug.map_or("", |bug| bug.about),

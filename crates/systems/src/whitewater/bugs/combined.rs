@@ -1,0 +1,108 @@
+//! Bugs that need several features at once, or one kind of message delayed. `campaign/combined` finds them.
+
+use crate::whitewater::bugs::reads::STALE;
+use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use whitewater_check::property::Property;
+use whitewater_check::types::Command;
+use whitewater_raft::rules::{FeatureRules, leaves_joint};
+use whitewater_raft::types::Role;
+
+/// The name of the campaign.
+pub(super) const CAMPAIGN: &str = "combined";
+
+/// A [`Bug`] that may also replace one of the [`FeatureRules`], which [`Plant`] cannot express.
+pub(super) struct CombinedBug {
+    pub(super) bug: Bug,
+    pub(super) replace: fn(&mut FeatureRules<Command>),
+}
+
+pub(super) fn find(name: &str) -> Option<&'static CombinedBug> {
+    ALL.iter().find(|combined| combined.bug.name == name)
+}
+
+/// No two of these replace the same rule, so any of them can be planted together.
+const ALL: &[CombinedBug] = &[
+    CHANGE_DONE_BEFORE_COMMIT,
+    INHERITED_JOINT_STAYS,
+    LATE_PRE_VOTE_STARTS_ELECTION,
+    LEARNERS_CONFIRM_READS,
+    LEASE_FROM_THE_REPEAT,
+];
+
+const NO_CORE_RULE: Plant = Plant::Rule(|_| {});
+
+pub(super) const CHANGE_DONE_BEFORE_COMMIT: CombinedBug = CombinedBug {
+    bug: Bug {
+        name: "change-done-before-commit",
+        about: "A leader acknowledges a membership change before the new configuration is committed.",
+        section: "§6",
+        properties: &[Property::AcknowledgedMeansKept],
+        seen: &[],
+        hunted_in: Hunt::Membership,
+        plant: NO_CORE_RULE,
+    },
+    replace: |rules| rules.change_is_complete = |state| !state.members.is_joint(),
+};
+
+pub(super) const INHERITED_JOINT_STAYS: CombinedBug = CombinedBug {
+    bug: Bug {
+        name: "inherited-joint-stays",
+        about: "A new leader never leaves a joint configuration that an earlier leader appended.",
+        section: "§6",
+        properties: &[Property::Progress],
+        seen: &[],
+        hunted_in: Hunt::Membership,
+        plant: Plant::Rule(|rules| {
+            rules.leaves_joint = |state| {
+                leaves_joint(state) && state.log.term_at(state.members_since) == Some(state.current_term)
+            };
+        }),
+    },
+    replace: |_| {},
+};
+
+pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: CombinedBug = CombinedBug {
+    bug: Bug {
+        name: "late-pre-vote-starts-election",
+        about: "A node counts a late pre-vote and starts an election after it has heard the leader again.",
+        section: "thesis §9.6",
+        properties: &[
+            Property::PreVoteByTheRule,
+            Property::StaysWithLeader,
+            Property::FreshReads,
+            Property::Linearizability,
+        ],
+        seen: &[],
+        hunted_in: Hunt::Production,
+        plant: NO_CORE_RULE,
+    },
+    replace: |rules| rules.awaits_pre_votes = |state| state.role == Role::Follower,
+};
+
+pub(super) const LEARNERS_CONFIRM_READS: CombinedBug = CombinedBug {
+    bug: Bug {
+        name: "learners-confirm-reads",
+        about: "Heartbeat replies from learners count toward the ReadIndex quorum.",
+        section: "thesis §6.4",
+        properties: STALE,
+        seen: &[],
+        hunted_in: Hunt::Membership,
+        plant: NO_CORE_RULE,
+    },
+    replace: |rules| {
+        rules.counts_for_reads = |members, voters, node| voters.union(members.learners).contains(node);
+    },
+};
+
+pub(super) const LEASE_FROM_THE_REPEAT: CombinedBug = CombinedBug {
+    bug: Bug {
+        name: "lease-from-the-repeat",
+        about: "A lease starts when a heartbeat was last resent, although replies may answer the first copy.",
+        section: "thesis §6.4.1",
+        properties: STALE,
+        seen: &[],
+        hunted_in: Hunt::Leases,
+        plant: NO_CORE_RULE,
+    },
+    replace: |rules| rules.round_start = |_, resent| resent,
+};
