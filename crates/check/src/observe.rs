@@ -115,6 +115,13 @@ pub trait Observe {
         None
     }
 
+    /// Returns true if this node's leases follow thesis §6.4.1 exactly: they rely only on followers refusing
+    /// votes for the min election timeout, and are void for the rest of the term once it sends TimeoutNow.
+    /// `fresh_reads` then reports a read outside the lease even if its result was up to date.
+    fn has_strict_lease(&self) -> bool {
+        false
+    }
+
     /// The node's current configuration (§6), or `None` if the system does not support membership changes. A
     /// node that has no configuration yet returns an empty one.
     fn membership(&self) -> Option<Membership> {

@@ -72,9 +72,10 @@ pub struct NotLeader {
 /// The result of a leadership transfer, as seen by the node that received the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transferred {
-    /// The transfer completed: this node is no longer leader.
+    /// This node is no longer leader. If it knows that the target was elected, use
+    /// `Effects::transfer_completed` instead.
     Done,
-    /// The transfer timed out, and this node is still leader.
+    /// The transfer timed out, or another node was elected.
     GaveUp,
     /// This node is not the leader, or cannot transfer leadership to the target.
     Refused,

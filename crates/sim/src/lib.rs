@@ -49,5 +49,6 @@ pub use replica::effects;
 pub use whitewater_scenario::{
     chance, distribution, family, ladder, measure, plan, predicate, scenario, single, text,
 };
+pub use world::liveness::stall;
 pub use world::panic as culprit;
 pub use world::{expectations, scene};

@@ -7,7 +7,7 @@
 //!   leaders may change the same configuration in different ways, and their majorities need not have a node in common. A
 //!   system that uses a configuration only when it is committed does not need this rule, and is not judged by it.
 //! - Only voters lead: a node that knows that it was removed, or that it only learns, does not stand for election. If it
-//!   leads, it stops. It may first tell the others what is committed, but not for longer than an election timeout.
+//!   was removed, it steps down. It may first tell the others what is committed, but not for longer than an election timeout.
 //! - Members from log (§6): a node goes back to an earlier configuration if the entry of the later one is removed from its
 //!   log, and only then.
 //!
@@ -19,9 +19,10 @@ use crate::finding::statement::{Evidence, Statement};
 use crate::membership::Membership;
 use crate::observe::{Observe, Role};
 use crate::property::Property;
+use crate::state::logs;
 use crate::state::observations::Seen;
 use crate::state::quorums::Quorums;
-use crate::types::{At, Index, Nanos, Term};
+use crate::types::{At, Index, Nanos, NodeId, Term};
 
 /// A configuration in a log.
 struct Change {
@@ -35,12 +36,33 @@ struct Change {
 pub(crate) struct MemberChanges {
     /// For each node, the last term in which it led although it knew that it does not vote, and since when.
     removed: Vec<(Term, At)>,
+    /// The followers that have truncated their log and appended nothing since, as a set.
+    truncating: u64,
 }
 
 impl MemberChanges {
     pub(crate) fn reset(&mut self, nodes: usize) {
+        self.truncating = 0;
         self.removed.clear();
         self.removed.resize(nodes, Default::default());
+    }
+
+    /// Returns true if the node may still use a truncated configuration. hashicorp/raft reverts it only once
+    /// the truncation is durable.
+    pub(crate) fn is_truncating(&self, node: NodeId) -> bool {
+        self.truncating & node.bit() != 0
+    }
+
+    /// Returns true if this step completes a truncation.
+    fn ends_truncation(&mut self, seen: &Seen) -> bool {
+        let node = seen.at.node;
+        if !self.is_truncating(node) && !seen.change.is_some_and(logs::Change::removed) {
+            return false;
+        }
+        let appends = seen.change.is_some_and(|change| change.from <= seen.now.last_index);
+        let ends = appends || seen.now.role != Role::Follower;
+        self.truncating = if ends { self.truncating & !node.bit() } else { self.truncating | node.bit() };
+        ends
     }
 
     /// Judges a step of a node that used the configuration `before`, and uses `now`. `patience` is the shortest election
@@ -67,9 +89,11 @@ impl MemberChanges {
                 }
             }
         }
-        if replica.snapshot().0 == 0 {
+        let truncated = self.ends_truncation(seen);
+        // `configuration_use` checks compacted logs.
+        if replica.snapshot().0 == 0 && !self.is_truncating(seen.at.node) {
             let founders = quorums.founders;
-            if seen.change.is_some_and(|change| change.removed()) {
+            if truncated {
                 holds(seen, now, founders, replica, findings);
             } else if ![now, founders].contains(&before) && seen.before.last_index > 0 {
                 goes_on(seen, (before, now), replica, findings);
@@ -91,7 +115,9 @@ impl MemberChanges {
     ) {
         findings.observe(Property::OnlyVotersLead);
         let removed = &mut self.removed[seen.at.node.slot()];
-        let votes = (now.voters | now.outgoing) & seen.at.node.bit() != 0;
+        // In openraft, a leader that is demoted to learner keeps leading.
+        let eligible = if seen.leads() { now.everybody() } else { now.voters | now.outgoing };
+        let votes = eligible & seen.at.node.bit() != 0;
         // The node may only have learned in this step that it was removed.
         let after = seen.before.commit_index.saturating_add(1);
         if votes || changes(after, seen.now.last_index, replica).next().is_some() {

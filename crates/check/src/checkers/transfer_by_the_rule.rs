@@ -47,7 +47,8 @@ impl TransferByTheRule {
     /// A node in `term` is about to handle a message that the paper does not have. Returns true if it is an order that no
     /// longer counts.
     pub(crate) fn received(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) -> bool {
-        let is_old = brief.term < term && brief.kind.name() == "TimeoutNow";
+        // In hashicorp/raft this message has no term, so the receiver cannot tell that it is stale.
+        let is_old = (1..term).contains(&brief.term) && brief.kind.name() == "TimeoutNow";
         if is_old {
             self.old.push(OldOrder { node: at.node, term, leader: from, of: brief.term });
         }

@@ -13,7 +13,7 @@ use crate::types::{At, NodeId};
 /// The checkers, and the steps that concern them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Features {
-    /// The nodes whose unfinished step has to do with pre-votes or transfers, as a set. Other steps cost one look at it.
+    /// The nodes whose unfinished step has a pre-vote, a transfer or a claim to check, as a set.
     busy: u64,
     pub(super) pre_vote: PreVoteChangesNothing,
     pre_vote_by_the_rule: PreVoteByTheRule,
@@ -30,10 +30,15 @@ impl Features {
         self.transfer_by_the_rule.reset();
     }
 
-    /// Returns true if the unfinished step of the node has to do with pre-votes or transfers.
+    /// Returns true if the unfinished step of the node has a pre-vote, a transfer or a claim to check.
     #[inline]
     pub(super) fn concern(&self, node: NodeId) -> bool {
         self.busy & node.bit() != 0
+    }
+
+    /// The unfinished step of the node must be checked when it ends.
+    pub(super) fn mark_busy(&mut self, node: NodeId) {
+        self.busy |= node.bit();
     }
 
     /// A node sends a message that the paper does not have.

@@ -7,10 +7,13 @@
 //! The *life* of a node lasts from a start of its process to the next crash.
 
 mod audit;
+mod extensions;
 mod features;
+mod results;
 mod snapshots;
 mod world;
 
+pub use crate::checkers::extensions::completed_transfers::TransferClaim;
 pub use crate::types::State;
 
 use crate::checkers::acknowledged::Acknowledged;
@@ -22,7 +25,7 @@ use crate::checkers::exactly_once;
 use crate::checkers::fresh_reads::FreshReads;
 use crate::checkers::leader_append_only;
 use crate::checkers::leader_completeness::LeaderCompleteness;
-use crate::checkers::linearizability::{Linearizability, call, nobody_asked};
+use crate::checkers::linearizability::{Linearizability, nobody_asked};
 use crate::checkers::log_matching::LogMatching;
 use crate::checkers::member_changes::MemberChanges;
 use crate::checkers::monotonicity::Monotonicity;
@@ -30,16 +33,14 @@ use crate::checkers::one_vote_a_term::OneVoteATerm;
 use crate::checkers::persist_before_send::PersistBeforeSend;
 use crate::checkers::state_machine_safety::{Applied, StateMachineSafety};
 use crate::checkers::terms_go_up::TermsGoUp;
+use crate::checks::extensions::Extensions;
 use crate::checks::features::Features;
 use crate::coverage::Coverage;
 use crate::finding::Findings;
 use crate::finding::statement::Statement;
 use crate::history::{Effect, History, Told};
-use crate::linearize::{Judgement, judge};
-use crate::markers::Markers;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::operation::{Operation, Value};
-use crate::property::Property;
 use crate::state::commits::{Commit, Commits, News};
 use crate::state::logs::{Change, Claim, Log};
 use crate::state::observations::{Last, Nodes, Seen};
@@ -67,6 +68,7 @@ pub struct Checks {
     persist_before_send: PersistBeforeSend,
     monotonicity: Monotonicity,
     features: Features,
+    extensions: Extensions,
     quorums: Quorums,
     member_changes: MemberChanges,
     fresh_reads: FreshReads,
@@ -118,6 +120,7 @@ impl Checks {
         self.persist_before_send.reset(nodes);
         self.monotonicity.reset(nodes);
         self.features.reset(nodes);
+        self.extensions.reset(nodes);
         self.quorums.reset(voters);
         self.member_changes.reset(nodes);
         self.fresh_reads.reset();
@@ -150,13 +153,17 @@ impl Checks {
     #[inline]
     pub fn sent(&mut self, at: At, to: NodeId, brief: &MessageInfo) {
         let (findings, log) = (&mut self.findings, &self.logs[at.node.slot()]);
-        self.persist_before_send.sent(at, to, brief, log, findings);
-        self.terms_go_up.sent(at, brief.term);
+        if self.persist_before_send.sent(at, to, brief, log, findings) {
+            self.terms_go_up.sent(at, brief.term);
+        }
         self.monotonicity.touch(at.node, to);
         match brief.kind {
             Kind::AppendEntries => self.coverage.entries_sent(brief, log.memory.last_index()),
             Kind::RequestVote | Kind::RequestVoteReply => self.sent_in_election(at, to, brief),
-            Kind::Named(_) => self.features.sent(at, to, brief),
+            Kind::Named(_) => {
+                self.features.sent(at, to, brief);
+                self.extensions.sent_named(at, to, brief.kind);
+            }
             Kind::AppendEntriesReply | Kind::InstallSnapshot | Kind::Other => {}
         }
     }
@@ -184,6 +191,7 @@ impl Checks {
         if let Kind::Named(_) = brief.kind {
             let before = &self.nodes.last[at.node.slot()].look;
             self.features.received(at, from, brief, before, &self.logs[at.node.slot()]);
+            self.extensions.received_named(at, from, brief, term);
         }
     }
 
@@ -202,6 +210,9 @@ impl Checks {
         if self.logs[at.node.slot()].became_durable(from, entries) {
             self.disk_replaced(at, from);
         }
+        if self.quorums.change {
+            self.learn_durable_configurations(at.node, from, entries);
+        }
     }
 
     /// A disk has replaced durable entries from index `from` on.
@@ -219,7 +230,7 @@ impl Checks {
     #[inline]
     pub fn invoked(&mut self, at: At, command: Command, operation: Operation) {
         self.history.invoked(at, command, operation);
-        self.fresh_reads.invoked(command, operation);
+        self.fresh_reads.invoked(command, operation, &self.nodes);
     }
 
     /// The replica applied the entry at `index`. `result` is the answer of the state machine to the command, 0 without
@@ -283,16 +294,19 @@ impl Checks {
         self.coverage.crashed(&self.nodes.last[at.node.slot()].look);
         self.nodes.forget(at.node);
         self.state_machine_safety.crashed(at);
-        self.persist_before_send.crashed(at.node);
+        if let Some(first) = self.persist_before_send.crashed(at.node) {
+            self.one_vote_a_term.lost_own_votes(at.node, first);
+        }
         self.monotonicity.crashed(at.node);
         self.features.crashed(at);
+        self.extensions.crashed(at.node);
         self.look_at_acknowledged(at);
     }
 
     /// The node's disk was emptied: its log, term and vote are gone. The checks still remember how it voted.
     pub fn wiped(&mut self, at: At) {
         self.durable(at, Some((0, None)), Some((1, &[])));
-        self.terms_go_up.wiped(at.node);
+        self.monotonicity.wiped(at.node, self.terms_go_up.wiped(at.node));
         self.look_at_acknowledged(at);
     }
 
@@ -327,65 +341,6 @@ impl Checks {
         self.look_at_acknowledged(at);
     }
 
-    /// The operation of a command; `None` if no client asked for it.
-    #[must_use]
-    #[inline]
-    pub fn operation(&self, command: Command) -> Option<Operation> {
-        self.history.operation(command)
-    }
-
-    /// The first application of `index` by any node; `None` if no node has applied it.
-    #[must_use]
-    #[inline]
-    pub fn first_applied(&self, index: Index) -> Option<FirstApplied> {
-        let &Applied { command, result, state_hash, .. } = self.state_machine_safety.first(index)?;
-        Some(FirstApplied { command, result, state_hash })
-    }
-
-    /// The highest index that any node has applied.
-    #[must_use]
-    #[inline]
-    pub fn last_applied(&self) -> Index {
-        self.state_machine_safety.last_index()
-    }
-
-    /// Every operation that a client asked for, with its effect and its answer.
-    #[must_use]
-    pub fn history(&self) -> &History {
-        &self.history
-    }
-
-    /// Searches for a legal order of the history, without the log. `budget` limits the steps of search for each key.
-    /// The positions in the result are positions in [`History::operations`].
-    #[must_use]
-    pub fn judge(&self, budget: u64) -> Judgement {
-        let calls: Vec<_> = self.history.operations().map(call).collect();
-        judge(&calls, budget)
-    }
-
-    /// The findings so far.
-    #[must_use]
-    pub fn findings(&self) -> &Findings {
-        &self.findings
-    }
-
-    /// Returns true if the run gave the checks anything to judge this property by. "Not observed" does not mean "held".
-    #[must_use]
-    pub fn observed(&self, property: Property) -> bool {
-        self.findings.observed(property)
-    }
-
-    /// The markers that were counted so far.
-    #[must_use]
-    pub fn markers(&self) -> &Markers {
-        &self.coverage.markers
-    }
-
-    /// The markers, so that the world can count those that only the world can see. [`crate::markers`] lists them.
-    pub fn markers_mut(&mut self) -> &mut Markers {
-        &mut self.coverage.markers
-    }
-
     /// A command was applied at an index that no node had applied before. Either it takes effect here, or it is a retry
     /// of a command that took effect at a lower index.
     #[inline(never)]
@@ -406,6 +361,7 @@ impl Checks {
     /// Checks the acknowledged entries again, because a disk or a node may have lost some.
     fn look_at_acknowledged(&mut self, at: At) {
         self.acknowledged.look(at, &self.logs, &self.commits, &self.quorums, &mut self.findings);
+        self.extensions.changes.look(at, &self.logs, &self.commits, &self.quorums, &mut self.findings);
     }
 
     /// Handles an observation that differs from the one before.
@@ -454,7 +410,7 @@ impl Checks {
         let commit = memory.id(index).filter(|_| moved).map(|id| {
             let news = self.commits.learn(memory, index);
             if let News::New(_) = news {
-                self.fresh_reads.committed(at, index);
+                self.fresh_reads.committed(at, now.term, index);
             }
             Commit { after: committed, index, id, news }
         });
@@ -465,7 +421,9 @@ impl Checks {
     #[inline]
     fn judge_look(&mut self, seen: &Seen, replica: &(impl Observe + ?Sized)) {
         if self.quorums.change {
+            let before = self.quorums.of(seen.at.node);
             self.follow_members(seen, replica);
+            self.follow_configurations(seen, before, replica);
         }
         let findings = &mut self.findings;
         self.election_safety.stepped(seen, findings);
@@ -474,10 +432,16 @@ impl Checks {
         self.leader_completeness.stepped(seen, &self.nodes, &self.logs, findings);
         self.elected_by_a_quorum.stepped(seen, &self.quorums, findings);
         self.commit_durability.stepped(seen, &self.logs, &mut self.quorums, findings);
-        committed_by_the_rule::stepped(seen, replica, findings);
+        committed_by_the_rule::stepped(seen, &self.logs, &self.quorums, replica, findings);
+        if seen.elected() && self.elected_by_a_quorum.needs_own_vote(seen, &self.quorums) {
+            self.persist_before_send.counted_own_vote(seen.at, seen.now.term, findings);
+        }
         self.monotonicity.stepped(seen, replica, findings);
         let others = self.nodes.leaders & !seen.at.node.bit();
         self.coverage.stepped(seen, others, replica);
+        if (seen.now.role, seen.now.term) != (seen.before.role, seen.before.term) {
+            self.follow_election(seen);
+        }
         self.nodes.remember(seen);
     }
 
@@ -486,11 +450,12 @@ impl Checks {
     fn end_of_step(&mut self, at: At, now: &Observation, replica: &(impl Observe + ?Sized)) {
         let findings = &mut self.findings;
         if self.persist_before_send.has_spoken(at.node) {
-            self.persist_before_send.stepped(at, &self.logs[at.node.slot()], findings);
+            self.persist_before_send.stepped(at, &self.logs[at.node.slot()], replica, findings);
         }
         self.monotonicity.progress(at, now, replica, findings);
         if self.features.concern(at.node) {
             self.features.stepped(at, now, replica, &self.logs[at.node.slot()], findings);
+            self.judge_claims(at.node, now, replica);
         }
     }
 }

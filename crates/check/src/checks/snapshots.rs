@@ -59,6 +59,7 @@ impl Checks {
     /// snapshot claims to cover.
     pub fn restored(&mut self, at: At, index: Index, state: State) {
         self.state_machine_safety.restored(at, index, state, &mut self.findings);
+        self.extensions.assemblies[at.node.slot()].restored(at, index, &mut self.findings);
     }
 
     /// The entry at an index of a node's log in memory, as of the last observation. Entries that a snapshot replaced

@@ -263,6 +263,62 @@ impl fmt::Display for Evidence {
                 write!(f, "{node} reverted to {members}, although its log still has {from} at index {index}")
             }
             Stood { term } => write!(f, "{node} started an election for term {term}"),
+            DisjointQuorums { previous, .. } => {
+                write!(f, "its quorums need not overlap those of the previous configuration: {previous}")
+            }
+            UsesOtherMembers { members } if members.everybody() == 0 => {
+                write!(f, "{node} has no configuration")
+            }
+            UsesOtherMembers { members } => write!(f, "{node} uses {members}"),
+            SnapshotMembers { index, members } => {
+                write!(f, "{node} wrote a snapshot up to index {index} with {members}")
+            }
+            MembersAt { members, index } => write!(f, "the configuration as of index {index} is {members}"),
+
+            AcknowledgedMembers { members } => {
+                write!(f, "{node} acknowledged the membership change to {members}")
+            }
+            CommittedMembers { members, index: 0 } => {
+                write!(f, "no change is committed; the initial configuration is {members}")
+            }
+            CommittedMembers { members, index } => {
+                write!(f, "the latest committed configuration is entry {index}: {members}")
+            }
+            ReportedTransfer { to } => write!(f, "{node} reported the transfer to {to} as complete"),
+            NotElected { target, since } => {
+                write!(f, "{target} has not been leader in term {since} or later")
+            }
+
+            PreVotesFrom { nodes, members } => {
+                write!(f, "{node} had pre-votes only from {}, not a quorum of {members}", Members(nodes))
+            }
+            SkippedPreVote => write!(f, "{node} uses PreVote, but had not requested pre-votes for that term"),
+            StoodOnStalePreVote { term, from } => write!(
+                f,
+                "{node} started an election for term {term} on a stale pre-vote from {from}, requested \
+                 before it heard from the leader"
+            ),
+
+            MissingChunk { number, count } => write!(f, "{node} had not stored chunk {number} of {count}"),
+            StoredChunk { number, index } => {
+                write!(f, "{node} took chunk {number} from another snapshot, which ends at index {index}")
+            }
+
+            ServedUnconfirmed { command, nodes, members } => write!(
+                f,
+                "{node} served read {command}, but only {} had confirmed its leadership since the read \
+                 began, not a quorum of {members}",
+                Members(nodes)
+            ),
+            ServedWithoutLease { command, nodes, members } => write!(
+                f,
+                "{node} served read {command}, but only {} still backed its lease, not a quorum of {members}",
+                Members(nodes)
+            ),
+            SentTimeoutNow { to } => write!(f, "{node} sent TimeoutNow to {to}, which voids its lease"),
+            ServedAfterTimeoutNow { command } => {
+                write!(f, "{node} served read {command} without confirming its leadership")
+            }
         }
     }
 }

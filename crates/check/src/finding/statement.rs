@@ -182,8 +182,46 @@ pub enum Statement {
     UsesMembers { members: Membership, last: Index },
     /// The node uses these members again, and its log still holds the later ones, which it used before, at this index.
     ReturnsToMembers { members: Membership, from: Membership, index: Index },
-    /// The node stood for election, although it does not vote.
+    /// The node started an election.
     Stood { term: Term },
+    /// The configuration before a new one, at this index (0 for the initial one). Their quorums need not overlap.
+    DisjointQuorums { previous: Membership, index: Index },
+    /// The node uses this configuration, which is neither the one in the other fact nor a later one in its log.
+    UsesOtherMembers { members: Membership },
+    /// The node wrote a snapshot up to this index with this configuration.
+    SnapshotMembers { index: Index, members: Membership },
+    /// The configuration as of this index of the node's log, including compacted entries.
+    MembersAt { members: Membership, index: Index },
+
+    /// The node reported that the change to this configuration is complete.
+    AcknowledgedMembers { members: Membership },
+    /// The latest committed configuration and its index; 0 for the initial one.
+    CommittedMembers { members: Membership, index: Index },
+    /// The node reported that a leadership transfer is complete.
+    ReportedTransfer { to: NodeId },
+    /// The target of a transfer has not been leader in this term or a later one.
+    NotElected { target: NodeId, since: Term },
+
+    /// The node had pre-votes only from this set of nodes, which is not a quorum of its configuration.
+    PreVotesFrom { nodes: u64, members: Membership },
+    /// The node uses PreVote, but did not request pre-votes for the election in the other fact.
+    SkippedPreVote,
+    /// The node started an election on a pre-vote that it requested before it heard from a leader.
+    StoodOnStalePreVote { term: Term, from: NodeId },
+
+    /// The node had not stored this chunk of the snapshot in the other fact.
+    MissingChunk { number: u32, count: u32 },
+    /// The node stored a chunk of the snapshot up to this index.
+    StoredChunk { number: u32, index: Index },
+
+    /// The leader served a read, and only this set of nodes had confirmed its leadership since the read began.
+    ServedUnconfirmed { command: Command, nodes: u64, members: Membership },
+    /// The leader served a read, and only this set of nodes backed its lease when the read began.
+    ServedWithoutLease { command: Command, nodes: u64, members: Membership },
+    /// The leader sent TimeoutNow.
+    SentTimeoutNow { to: NodeId },
+    /// The leader served a read from its lease after the TimeoutNow in the other fact.
+    ServedAfterTimeoutNow { command: Command },
 }
 
 /// What a node changed in a step that must not change anything.
@@ -278,6 +316,9 @@ impl Statement {
             | DiskUpTo { index }
             | RecoveredOther { last: index }
             | FollowedUpTo { index }
+            | SnapshotMembers { index, .. }
+            | MembersAt { index, .. }
+            | StoredChunk { index, .. }
             | HasSnapshot { index, .. } => Some(index),
             HadCommitted { index } => (index > 0).then_some(index),
             _ => None,
@@ -302,6 +343,9 @@ impl Statement {
             | CommittedBefore { command, .. }
             | ReadAsOf { command, .. }
             | ReadTooOld { command, .. }
+            | ServedUnconfirmed { command, .. }
+            | ServedWithoutLease { command, .. }
+            | ServedAfterTimeoutNow { command }
             | LogAnswers { command, .. } => Some(command),
             _ => None,
         }

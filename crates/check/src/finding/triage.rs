@@ -82,8 +82,13 @@ impl Triage {
         ) || evidence
             .iter()
             .any(|one| matches!(one.says, Statement::DiskReplaced { .. } | Statement::WasCommitted { .. }));
+        self.handled(at).filter(|_| !is_between_steps)
+    }
+
+    /// The message that this step handled, if any.
+    pub(crate) fn handled(&self, at: At) -> Option<Kind> {
         let (step, kind) = (*self.received.get(at.node.slot())?)?;
-        (step == at.step && !is_between_steps).then_some(kind)
+        (step == at.step).then_some(kind)
     }
 }
 

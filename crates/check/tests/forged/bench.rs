@@ -27,6 +27,7 @@ pub(crate) struct Fake {
     pub(crate) progress: Vec<Option<(Index, Index)>>,
     /// The configuration that it uses, if its cluster can change the members.
     pub(crate) members: Option<Membership>,
+    pub(crate) has_strict_lease: bool,
 }
 
 impl Observe for Fake {
@@ -57,6 +58,10 @@ impl Observe for Fake {
     fn progress(&self, peer: NodeId) -> Option<Progress> {
         let (match_index, next_index) = self.progress.get(peer.slot()).copied().flatten()?;
         Some(Progress { match_index, next_index })
+    }
+
+    fn has_strict_lease(&self) -> bool {
+        self.has_strict_lease
     }
 
     fn membership(&self) -> Option<Membership> {

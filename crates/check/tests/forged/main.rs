@@ -4,6 +4,7 @@ mod audits;
 mod bench;
 mod clients;
 mod early;
+mod extensions;
 mod handing_over;
 mod hostile;
 mod manual;

@@ -5,14 +5,26 @@
 
 use crate::chance::mix;
 use crate::clients::{Asked, Patience, Request, Says};
-use crate::contract_types::breach;
+use crate::contract_types::{Leases, breach};
 use crate::environment::{Answer, Environment, command_detail};
+use crate::plan::Plan;
 use crate::queue::event::Scheduled;
 use crate::record::trace::What;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 
 impl Environment {
+    /// Tells the checks which nodes are configured for ReadIndex or leases.
+    pub(super) fn declare_read_modes(&mut self, plan: &Plan) {
+        for node in (0..plan.nodes).map(NodeId) {
+            let config = plan.system.of_node(node);
+            let is_on = |option: &str| config.options.get(option).is_some_and(|value| *value != 0);
+            if is_on("read_index") || is_on("lease_reads") {
+                self.checks.serves_reads(node, is_on("lease_reads"));
+            }
+        }
+    }
+
     pub(crate) fn reply(&mut self, node: NodeId, command: Command, index: Index) {
         self.digest.absorb(index, command.word());
         self.note(node, What::Replied, command_detail(Some(command), index));
@@ -31,6 +43,9 @@ impl Environment {
                 "`answer` is only for reads, but {command} ({operation}) is a write; commit and apply \
                  it, then use `reply`"
             ));
+        }
+        if self.checked && self.leases != Leases::Outrun {
+            self.checks.served_read(self.at(node), command, self.leases != Leases::Off);
         }
         let (result, read_at) = self.states.read(node, operation, &self.checks);
         self.digest.absorb(read_at, command.word());
@@ -51,6 +66,7 @@ impl Environment {
             let at = self.at(from);
             return self.checks.answered(at, command, 0, None);
         }
+        self.clients.responded(from, command, says);
         let Some(delay) = self.way_of(command, true) else {
             return self.note(from, What::AnswerLost, command_detail(Some(command), 0));
         };

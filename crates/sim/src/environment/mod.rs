@@ -198,6 +198,7 @@ impl Environment {
         self.sync_latency = plan.disk.sync.clone();
         self.crash_leaves = plan.disk.crash_leaves;
         self.checks.reset(u32::from(plan.nodes));
+        self.declare_read_modes(plan);
         if let Some(founders) = plan.founders() {
             self.checks.begin_with(founders);
             self.clients.ask_in_turn();
@@ -274,7 +275,7 @@ impl Environment {
             Effect::Halt => self.halt(node),
             Effect::Reply(command, index) => self.reply(node, command, index),
             Effect::Refuse(command, reason) => self.refuse(node, command, reason.hint),
-            Effect::Transferred(to, outcome) => self.transferred(node, to, outcome),
+            Effect::Transferred(to, outcome, claim) => self.transferred(node, to, outcome, claim),
             Effect::Changed(members) => self.changed(node, members),
         }
         None

@@ -10,6 +10,7 @@ use crate::node::process::live;
 use crate::predicate::Aspects;
 use crate::record::admin_requests::Administered;
 use crate::record::trace::{Detail, What};
+use whitewater_check::checks::TransferClaim;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;
@@ -72,7 +73,7 @@ impl Environment {
         let processes = &self.processes;
         self.gauges.received(brief, (from, at.node), self.now, || live(processes));
         if self.checked {
-            self.checks.received(at, from, brief);
+            self.checks.delivered(at, from, sent_in, brief);
         }
         self.digest.absorb(whereabouts(at), u64::from(number) << 16 | u64::from(from.0) << 8 | 3);
         self.trace.note(at, What::Received(brief.kind), message_detail(from, sent_in, brief));
@@ -123,6 +124,9 @@ impl Environment {
     /// Records that a step handles the request to hand leadership over to `to`.
     pub(crate) fn note_transfer(&mut self, at: At, to: NodeId) {
         self.digest.absorb(whereabouts(at), u64::from(to.0) << 4 | 7);
+        if self.checked {
+            self.checks.transfer_requested(at, to);
+        }
         self.administered(at, Administered::TransferAsked, Detail { peer: to, ..Detail::default() });
     }
 
@@ -133,8 +137,17 @@ impl Environment {
     }
 
     /// Records how a transfer of leadership has ended.
-    pub(crate) fn transferred(&mut self, node: NodeId, to: NodeId, outcome: Transferred) {
+    pub(crate) fn transferred(
+        &mut self,
+        node: NodeId,
+        to: NodeId,
+        outcome: Transferred,
+        claim: TransferClaim,
+    ) {
         let at = self.at(node);
+        if self.checked {
+            self.checks.transfer_ended(at, to, claim);
+        }
         self.digest.absorb(whereabouts(at), (outcome as u64) << 12 | u64::from(to.0) << 4 | 8);
         let detail = Detail { peer: to, ..Detail::default() };
         self.administered(at, Administered::TransferEnded(outcome), detail);
@@ -144,12 +157,18 @@ impl Environment {
     pub(crate) fn note_change(&mut self, at: At, command: Command) {
         self.digest.absorb(whereabouts(at), command.word());
         let members = Membership::of(command).unwrap_or_default();
+        if self.checked {
+            self.checks.change_requested(at, members);
+        }
         self.administered(at, Administered::ChangeAsked, members_detail(members));
     }
 
     /// Records how a change of the members has ended; `None` if the node refuses it.
     pub(crate) fn changed(&mut self, node: NodeId, members: Option<Membership>) {
         let at = self.at(node);
+        if let Some(members) = members.filter(|_| self.checked) {
+            self.checks.change_acknowledged(at, members);
+        }
         let outcome = if members.is_some() { Administered::Changed } else { Administered::ChangeRefused };
         self.changed_to = members.or(self.changed_to);
         let word = members.and_then(Membership::to_command).map_or(0, Command::word);

@@ -8,6 +8,7 @@ use crate::queue::event::Scheduled;
 use crate::record::contents::Content;
 use crate::record::trace::{Detail, What};
 use whitewater_check::markers::Marker;
+use whitewater_check::membership::Membership;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 
 impl Environment {
@@ -85,6 +86,9 @@ impl Environment {
         let (at, state) = (self.at(node), self.states.state_named(name));
         if self.checked {
             self.checks.wrote_snapshot(at, last_index, state);
+            if let Some(members) = Membership::of_bytes(self.states.attached(name)) {
+                self.checks.wrote_snapshot_members(at, last_index, members);
+            }
         }
         self.absorb_record(node, hard_state, suffix);
         self.digest.absorb(last_index << 8 | u64::from(node.0), last_term << 32 ^ name.0);
@@ -128,6 +132,8 @@ impl Environment {
         self.queue.push(done, Scheduled::Synced(node, life).word());
         if token.is_none() {
             self.note(node, What::Syncing, Detail::default());
+        } else {
+            self.checks.syncs_in_background(node);
         }
     }
 

@@ -22,6 +22,7 @@ pub(super) fn node<S: System>(world: &World<S>, id: NodeId, history: u64, facts:
     let machine = environment.states.state(id);
     let mut hasher = Fingerprint::default();
     (id, process.up, &process.disk, machine.applied, machine.hash, timers).hash(&mut hasher);
+    environment.checks.hash_chunks(id, &mut hasher);
     for (number, _) in process.numbered.iter().enumerate().filter(|(_, timer)| timer.is_set()) {
         number.hash(&mut hasher);
     }

@@ -8,6 +8,7 @@ use crate::node::clock::Clock;
 use crate::node::disk::Disk;
 use crate::plan::Timing;
 use crate::queue::fifo::Fifo;
+use whitewater_check::checks::TransferClaim;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
@@ -71,7 +72,7 @@ pub(crate) enum Effect {
     /// A client's request is refused.
     Refuse(Command, NotLeader),
     /// The outcome of a transfer of leadership is reported.
-    Transferred(NodeId, Transferred),
+    Transferred(NodeId, Transferred, TransferClaim),
     /// The outcome of a change of members is reported: the new ones, or none if the node refuses.
     Changed(Option<Membership>),
     /// The process stops.

@@ -2,7 +2,9 @@
 //!
 //! See [`Effects`] for the ordering rules.
 
-use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, Transferred, breach};
+mod reports;
+
+use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, breach};
 use crate::environment::Environment;
 use crate::environment::MOST_ENTRIES;
 use crate::net::payloads::Payloads;
@@ -11,7 +13,6 @@ use crate::node::process::Effect;
 use crate::replica::Replica;
 use std::sync::atomic::Ordering;
 use std::{fmt, iter};
-use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 
@@ -31,7 +32,7 @@ const MOST_WAITING: usize = MOST_ENTRIES as usize;
 /// | Before the node | This must be durable |
 /// |---|---|
 /// | sends a Raft request or reply | `currentTerm` |
-/// | requests or grants a vote | `currentTerm` and `votedFor` |
+/// | grants a vote, or counts its own | `currentTerm` and `votedFor` |
 /// | acknowledges entries or a snapshot | everything up to the acknowledged index |
 /// | counts itself toward a commit quorum | its own copy of the entry |
 /// | applies an entry or replies to its client | the entry, on a quorum |
@@ -108,6 +109,9 @@ impl<'w, R: Replica> Effects<'w, R> {
     }
 
     /// Returns the metadata attached to `state`, or an empty slice.
+    ///
+    /// At startup, first check that the snapshot's `last_index` is not 0: without a snapshot, its `state` is a
+    /// default that may name another node's capture.
     #[must_use]
     pub fn attached(&self, state: StateName) -> &[u8] {
         self.environment.states.attached(state)
@@ -402,34 +406,6 @@ impl<'w, R: Replica> Effects<'w, R> {
         match self.turn() {
             Turn::Now => self.environment.refuse(self.node, command, reason.hint),
             Turn::Later => self.wait(Effect::Refuse(command, reason)),
-            Turn::Never => {}
-        }
-    }
-
-    /// Reports the outcome of a leadership transfer to `to`. See [`Replica::transfer`].
-    pub fn transferred(&mut self, to: NodeId, outcome: Transferred) {
-        match self.turn() {
-            Turn::Now => self.environment.transferred(self.node, to, outcome),
-            Turn::Later => self.wait(Effect::Transferred(to, outcome)),
-            Turn::Never => {}
-        }
-    }
-
-    /// Reports that a requested membership change is complete. The configuration `members` must be committed
-    /// first. See [`Replica::change_members`].
-    pub fn members_changed(&mut self, members: Membership) {
-        self.changed(Some(members));
-    }
-
-    /// Rejects a requested membership change. The simulator may retry the request.
-    pub fn change_refused(&mut self) {
-        self.changed(None);
-    }
-
-    fn changed(&mut self, members: Option<Membership>) {
-        match self.turn() {
-            Turn::Now => self.environment.changed(self.node, members),
-            Turn::Later => self.wait(Effect::Changed(members)),
             Turn::Never => {}
         }
     }

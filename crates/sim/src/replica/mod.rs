@@ -175,7 +175,8 @@ pub trait Replica: Observe + Sized {
     }
 
     /// Handles a scenario's request to transfer leadership to `to`. Report the outcome with
-    /// [`Effects::transferred`], in this step or a later one. Requires [`Ability::Transfer`].
+    /// [`Effects::transfer_completed`] or [`Effects::transferred`], in this step or a later one.
+    /// Requires [`Ability::Transfer`].
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
         effects.transferred(to, Transferred::Refused);
     }

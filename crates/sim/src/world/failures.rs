@@ -79,6 +79,9 @@ impl<S: System> World<S> {
     }
 
     fn obstacle_name(&self) -> &'static str {
+        if let Some(title) = self.failed_probe() {
+            return title;
+        }
         match self.leader() {
             _ if self.healthy() & !self.live() != 0 => "node halted",
             None => "no leader",

@@ -1,0 +1,80 @@
+//! An acknowledged membership change is committed, and stays durable on a quorum (thesis §4.1).
+
+use crate::checkers::commit_durability::holders;
+use crate::checkers::extensions::configuration_use::Lineage;
+use crate::finding::Findings;
+use crate::finding::statement::{Evidence, Statement};
+use crate::membership::Membership;
+use crate::property::Property;
+use crate::state::commits::Commits;
+use crate::state::logs::Log;
+use crate::state::quorums::Quorums;
+use crate::types::{At, Index, NodeId};
+
+/// The requested and acknowledged changes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AcknowledgedChanges {
+    /// The latest request for each configuration at each node, with the node's lastApplied at that time.
+    requests: Vec<(NodeId, Membership, Index)>,
+    /// The acknowledgement with the highest index. Its prefix id covers all earlier ones.
+    highest: Option<(Index, Evidence)>,
+}
+
+impl AcknowledgedChanges {
+    pub(crate) fn reset(&mut self) {
+        self.requests.clear();
+        self.highest = None;
+    }
+
+    pub(crate) fn requested(&mut self, node: NodeId, members: Membership, applied: Index) {
+        self.take_request(node, members);
+        self.requests.push((node, members, applied));
+    }
+
+    fn take_request(&mut self, node: NodeId, members: Membership) -> Option<Index> {
+        let place = self.requests.iter().position(|request| (request.0, request.1) == (node, members))?;
+        Some(self.requests.swap_remove(place).2)
+    }
+
+    pub(crate) fn acknowledged(
+        &mut self,
+        at: At,
+        members: Membership,
+        committed: &Lineage<'_>,
+        findings: &mut Findings,
+    ) {
+        findings.observe(Property::AcknowledgedMeansKept);
+        // An equal configuration that was superseded before the request does not count.
+        let applied = self.take_request(at.node, members).unwrap_or(0);
+        let claim = Evidence::new(at, Statement::AcknowledgedMembers { members });
+        if let Some((index, _)) = committed.since(applied).find(|placed| placed.1 == members) {
+            if index > self.highest.map_or(0, |highest| highest.0) {
+                self.highest = Some((index, claim));
+            }
+            return;
+        }
+        let (index, members) = committed.at(Index::MAX);
+        findings.report(Property::AcknowledgedMeansKept, at, || {
+            vec![claim, Evidence::new(at, Statement::CommittedMembers { members, index })]
+        });
+    }
+
+    /// Checks all disks, because entries may have been lost.
+    pub(crate) fn look(
+        &self,
+        at: At,
+        logs: &[Log],
+        commits: &Commits,
+        quorums: &Quorums,
+        findings: &mut Findings,
+    ) {
+        let Some((index, claim)) = self.highest else { return };
+        let holders = commits.id(index).map_or(0, |id| holders(logs, index, id));
+        if !quorums.keep(holders) {
+            let (disks, nodes) = quorums.share(holders);
+            findings.report(Property::AcknowledgedMeansKept, at, || {
+                vec![claim, Evidence::new(at, Statement::DurableOn { index, disks, nodes })]
+            });
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Compares configurations with a node's whole log, including its compacted entries.
+//!
+//! - Quorums of consecutive configurations overlap (thesis §4.1): a change moves one voter, or is joint.
+//! - A node uses the configuration as of its snapshot or last applied entry, or a later one in its log (§6).
+//!   This holds whether configurations take effect when they are appended or when they are applied.
+//! - A node that votes in none of these starts no election (thesis §4.2.2).
+//! - A snapshot stores the configuration as of its last index (§7).
+
+use crate::checkers::extensions::configurations::{Configurations, Placed};
+use crate::finding::Findings;
+use crate::finding::statement::{Evidence, Statement};
+use crate::membership::Membership;
+use crate::property::Property;
+use crate::state::observations::Seen;
+use crate::state::prefix_ids::Prefixes;
+use crate::types::{At, Index, Term, majority};
+
+/// The configurations in one log.
+pub(crate) struct Lineage<'a> {
+    pub(crate) all: &'a Configurations,
+    pub(crate) log: &'a Prefixes,
+    pub(crate) initial: Membership,
+}
+
+impl Lineage<'_> {
+    /// The configuration as of `index`.
+    pub(crate) fn at(&self, index: Index) -> Placed {
+        self.all.at(self.log, index).unwrap_or((0, self.initial))
+    }
+
+    /// The configuration as of `index` and all later ones, latest first.
+    pub(crate) fn since(&self, index: Index) -> impl Iterator<Item = Placed> {
+        self.all.after(self.log, index).rev().chain([self.at(index)])
+    }
+
+    /// The leader of `term` appended a configuration.
+    pub(crate) fn appended(&self, at: At, term: Term, (index, members): Placed, findings: &mut Findings) {
+        let (previous_index, previous) = self.at(index - 1);
+        if !halves(previous).any(|old| halves(members).any(|new| majorities_overlap(old, new))) {
+            findings.report(Property::OneChangeAtATime, at, || {
+                vec![
+                    Evidence::new(at, Statement::ChangedMembers { term, index, members }),
+                    Evidence::new(at, Statement::DisjointQuorums { previous, index: previous_index }),
+                ]
+            });
+        }
+    }
+
+    /// Returns true if a node that has applied or compacted its log up to `index` may use `members`.
+    pub(crate) fn allows(&self, at: At, index: Index, members: Membership) -> bool {
+        let (since, base) = self.at(index);
+        // A joining node cannot learn the initial configuration from the log.
+        let is_unknown = || since == 0 && (index == 0 || self.initial.everybody() & at.node.bit() == 0);
+        // A removed node may discard its configuration.
+        let is_retired = || members.everybody() == 0 && base.everybody() & at.node.bit() == 0;
+        base == members
+            || self.all.after(self.log, index).any(|later| later.1 == members)
+            || is_unknown()
+            || is_retired()
+            || self.all.is_empty() && members.voters != 0
+    }
+
+    /// Reports that `wrong` contradicts the configuration as of `index`.
+    pub(crate) fn report(&self, at: At, index: Index, wrong: Statement, findings: &mut Findings) {
+        let right = Statement::MembersAt { members: self.at(index).1, index };
+        findings.report(Property::MembersFromLog, at, || {
+            vec![Evidence::new(at, wrong), Evidence::new(at, right)]
+        });
+    }
+
+    /// A node wrote a snapshot whose metadata reads as this configuration.
+    pub(crate) fn wrote_snapshot(&self, at: At, (index, members): Placed, findings: &mut Findings) {
+        // Metadata is opaque, so it may only look like a configuration.
+        let is_configuration = || members == self.initial || self.all.contains(members);
+        if index <= self.log.last_index() && self.at(index).1 != members && is_configuration() {
+            self.report(at, index, Statement::SnapshotMembers { index, members }, findings);
+        }
+    }
+
+    /// A node that uses `members` started an election. `member_changes` checks this if no change is pending.
+    pub(crate) fn started_election(&self, seen: &Seen, members: Membership, findings: &mut Findings) {
+        let (at, committed) = (seen.at, seen.before.commit_index);
+        let votes = |members: Membership| (members.voters | members.outgoing) & at.node.bit() != 0;
+        let is_pending = self.all.after(self.log, committed).next().is_some();
+        if is_pending && !votes(members) && !self.since(committed).any(|placed| votes(placed.1)) {
+            findings.report(Property::OnlyVotersLead, at, || {
+                vec![
+                    Evidence::new(seen.before_at, Statement::KnewMembers { members: self.at(committed).1 }),
+                    Evidence::new(at, Statement::Stood { term: seen.now.term }),
+                ]
+            });
+        }
+    }
+}
+
+fn halves(members: Membership) -> impl Iterator<Item = u64> {
+    [members.voters, members.outgoing].into_iter().filter(|half| *half != 0)
+}
+
+/// Returns true if every majority of one set shares a node with every majority of the other.
+fn majorities_overlap(one: u64, other: u64) -> bool {
+    let shared = one & other;
+    let needed = |set: u64| majority(set.count_ones()).saturating_sub((set & !shared).count_ones());
+    needed(one) + needed(other) > shared.count_ones()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlap_agrees_with_a_search_for_disjoint_majorities() {
+        let wins = |voters, nodes| Membership { voters, ..Membership::default() }.has_quorum(nodes);
+        for (one, other) in (1..32).flat_map(|one| (1..32).map(move |other| (one, other))) {
+            let can_split = (0..32).any(|side: u64| wins(one, side) && wins(other, !side));
+            assert_eq!(majorities_overlap(one, other), !can_split, "{one:b} and {other:b}");
+        }
+    }
+}
