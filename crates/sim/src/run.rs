@@ -12,6 +12,7 @@ use crate::verdict::Verdict;
 use crate::world::World;
 use crate::world::expectations::never_ended;
 use crate::world::failures::{Failures, expects_violation};
+use crate::world::liveness::storm::{message_storm, messages_fill_memory};
 use crate::world::scene::Spectator;
 use crate::world::systems::Systems;
 use std::fmt;
@@ -366,15 +367,21 @@ impl<S: System> World<S> {
     /// Which limit the run has reached, if any.
     fn exceeded(&self, settings: &Settings) -> Option<String> {
         let Environment { tally, messages, .. } = &self.environment;
-        let too_much = self.is_too_much(settings).then(|| match tally.events >= settings.max_events {
-            true => format!("still running after {} events", settings.max_events),
-            false if tally.events >= self.storm() => {
-                format!("{} events within {} ms", tally.events, self.environment.now / 1_000_000)
-            }
-            false if messages.in_use() > MOST_IN_FLIGHT => {
-                format!("more than {MOST_IN_FLIGHT} messages in flight")
-            }
-            false => format!("more than {MOST_ENTRIES} entries in logs and messages"),
+        let too_much = self.is_too_much(settings).then(|| {
+            let (limit, is_storm) = if tally.events >= settings.max_events {
+                (format!("still running after {} events", settings.max_events), false)
+            } else if tally.events >= self.storm() {
+                let limit = format!("{} events within {} ms", tally.events, self.environment.now / 1_000_000);
+                // Timers can cause this too. A high sequence number shows that a link is responsible.
+                let share = tally.events / u64::from(self.plan.nodes).pow(2) / 2;
+                (limit, messages.occupied().any(|message| u64::from(message.number) > share))
+            } else if messages.in_use() > MOST_IN_FLIGHT {
+                (format!("more than {MOST_IN_FLIGHT} messages in flight"), true)
+            } else {
+                let limit = format!("more than {MOST_ENTRIES} entries in logs and messages");
+                (limit, messages_fill_memory(&self.environment))
+            };
+            if is_storm { message_storm(&self.environment, &limit) } else { limit }
         });
         self.instant.endless.clone().or(too_much)
     }
@@ -399,6 +406,7 @@ impl<S: System> World<S> {
         exemptions: &Exemptions,
     ) -> (Verdict, Vec<Cause>) {
         self.trace_no_sample();
+        self.discount_probes();
         panicked.iter().for_each(|finding| self.environment.checks.report(finding.clone()));
         // An undecided answer follows a Log Order violation. If that is exempt, nothing else fails the run.
         let checks = &self.environment.checks;

@@ -6,13 +6,16 @@
 //! an idle one or opens a new one. A request is given up after ten times its client's patience. Whether it took effect
 //! stays unknown, so its session is not used again.
 
+mod reads;
 mod scripted;
 mod session;
 mod workload;
 
 use crate::chance::{Key, Keys, Purpose, between};
 use crate::plan::{ClientPlan, Pace};
+use reads::Reads;
 use session::Session;
+use std::ops::Range;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Nanos, NodeId};
 use workload::Known;
@@ -95,6 +98,8 @@ enum Kind {
     Worker(u32),
     /// The client whose request must be answered when the cluster settles, with its patience.
     Probe(Nanos),
+    /// The client of a read probe. It follows no hints and does not retry by itself.
+    Reader,
     /// The client of `Act::Request`: it sends a write only when an act says so.
     Narrated,
     /// The client with this number in `Act::Ask`. It sends only what acts tell it to send, and follows no hints.
@@ -124,7 +129,9 @@ pub(crate) struct Clients {
     nodes: u8,
     /// Whether the members of the cluster change. Then nodes may give outdated hints for ever.
     members_change: bool,
-    closed: bool,
+    /// The clients with a lower number are closed.
+    first_open: u32,
+    pub reads: Reads,
     narrated: Option<u32>,
     answers: u64,
     waiting: u32,
@@ -137,13 +144,21 @@ impl Clients {
         self.plans.extend_from_slice(plans);
         self.clients.clear();
         self.sessions.clear();
-        (self.nodes, self.closed, self.narrated) = (nodes, false, None);
+        self.reads.reset(nodes);
+        (self.nodes, self.narrated) = (nodes, None);
         (self.answers, self.waiting, self.members_change) = (0, 0, false);
-        for (number, plan) in (0..).zip(plans) {
-            for _ in 0..plan.count {
-                self.add(Kind::Worker(number), keys);
+        self.open(keys);
+    }
+
+    /// Adds a new set of the plan's clients, and returns their numbers. Earlier clients stay closed.
+    pub(crate) fn open(&mut self, keys: &Keys) -> Range<u32> {
+        self.first_open = self.count();
+        for number in 0..self.plans.len() {
+            for _ in 0..self.plans[number].count {
+                self.add(Kind::Worker(number as u32), keys);
             }
         }
+        self.first_open..self.count()
     }
 
     /// From now on, a client that gets no answer asks all nodes in turn, whatever hints it has followed.
@@ -183,7 +198,7 @@ impl Clients {
     pub(crate) fn tick(&mut self, number: u32, now: Nanos) -> Option<Asked> {
         let client = &mut self.clients[number as usize];
         let Kind::Worker(plan) = client.kind else { return None };
-        if self.closed {
+        if number < self.first_open {
             return None;
         }
         client.asked += 1;
@@ -204,6 +219,25 @@ impl Clients {
     pub(crate) fn probe(&mut self, patience: Nanos, now: Nanos, keys: &Keys) -> Asked {
         let client = self.add(Kind::Probe(patience), keys);
         self.ask_once(client, now)
+    }
+
+    /// Adds a client that sends one read to `node`.
+    pub(crate) fn read_from(&mut self, node: NodeId, now: Nanos, keys: &Keys) -> Asked {
+        let client = self.add(Kind::Reader, keys);
+        self.clients[client as usize].target = node;
+        let (session, operation) = (self.idle_session(client), Operation::Get { key: 0 });
+        Asked { request: self.begin(session, operation, 1, now), operation, next: None }
+    }
+
+    /// Notes that a node sends a response, which may still be lost.
+    pub(crate) fn responded(&mut self, from: NodeId, command: Command, says: Says) {
+        self.reads.responded(from, command, says);
+        // A leader may respond directly to a request that another node has forwarded.
+        if let Some(session) = self.sessions.get(command.client() as usize)
+            && session.target != from
+        {
+            self.reads.responded(session.target, command, says);
+        }
     }
 
     /// Lets the client of `Act::Request` send a write to `to`, where it arrives at once.
@@ -246,7 +280,7 @@ impl Clients {
         let probes = matches!(self.owner(number).kind, Kind::Probe(_));
         let session = &mut self.sessions[number as usize];
         session.watched = false;
-        if !session.waits || self.closed && !probes {
+        if !session.waits || session.client < self.first_open && !probes {
             return Patience::Idle;
         }
         if session.deadline > now {
@@ -292,8 +326,9 @@ impl Clients {
         let to = hint.filter(|hint| hint.0 < self.nodes)?;
         let session = self.sessions.get_mut(command.client() as usize)?;
         let listens = session.waits_for(command) && session.redirects < REDIRECTS;
-        let told = matches!(self.clients[session.client as usize].kind, Kind::Told(_));
-        if !listens || told || self.closed && !matches!(self.owner(command.client()).kind, Kind::Probe(_)) {
+        let told = matches!(self.clients[session.client as usize].kind, Kind::Told(_) | Kind::Reader);
+        let is_closed = session.client < self.first_open;
+        if !listens || told || is_closed && !matches!(self.owner(command.client()).kind, Kind::Probe(_)) {
             return None;
         }
         self.sessions[command.client() as usize].redirects += 1;
@@ -302,7 +337,7 @@ impl Clients {
 
     /// Closes the clients: except for probes, they start no new request and repeat none.
     pub(crate) fn close(&mut self) {
-        self.closed = true;
+        self.first_open = u32::MAX;
     }
 
     fn add(&mut self, kind: Kind, keys: &Keys) -> u32 {
@@ -376,7 +411,7 @@ impl Clients {
         match self.owner(session).kind {
             Kind::Worker(plan) => Some(self.plans[plan as usize].timeout),
             Kind::Probe(patience) => Some(patience),
-            Kind::Narrated | Kind::Told(_) => None,
+            Kind::Narrated | Kind::Told(_) | Kind::Reader => None,
         }
     }
 

@@ -40,6 +40,13 @@ impl<T: Default, const MOST: u32> Slab<T, MOST> {
         self.slots.iter_mut()
     }
 
+    /// The slots that are in use.
+    pub(crate) fn occupied(&self) -> impl Iterator<Item = &T> {
+        let mut in_use = vec![true; self.slots.len()];
+        self.free.iter().for_each(|slot| in_use[*slot as usize] = false);
+        self.slots.iter().zip(in_use).filter_map(|(slot, in_use)| in_use.then_some(slot))
+    }
+
     /// How many slots are in use.
     pub(crate) fn in_use(&self) -> usize {
         self.slots.len() - self.free.len()

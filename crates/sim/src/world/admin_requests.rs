@@ -1,24 +1,29 @@
-//! What an administrator asks nodes for.
+//! Sends the scenario's admin requests to nodes.
 //!
-//! If he has asked the leader for other members and hears nothing of it, he asks again, as clients do, because the leader may
-//! be another node by now. He may wait for several changes.
+//! A membership change addressed to the leader is retried until it completes, because the leader may change.
+//! Several changes may be pending at once.
 
 use crate::chance::Key;
 use crate::node::process::Input;
 use crate::plan::{Act, Change, Order, Target};
 use crate::replica::System;
+use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::faults::Sequel;
 use crate::world::faults::targets::draw_some;
+use crate::world::requests::{ChangeRequest, Replacement};
 use whitewater_check::membership::Membership;
-use whitewater_check::types::NodeId;
+use whitewater_check::observe::Role;
+use whitewater_check::types::{NodeId, Term};
 
 /// A change that the administrator waits for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wish {
     change: Change,
-    /// Counts the wishes of a run.
+    /// The position of the change in `Requests::changes`.
     number: u32,
+    /// For the removal that starts a disk replacement, its position in `Requests::replacements`.
+    replacement: Option<usize>,
 }
 
 impl Wish {
@@ -42,11 +47,13 @@ impl<S: System> World<S> {
             Order::Transfer(to) => self.hand_over(nodes, *to, luck)?,
             Order::Members(change) => {
                 let change = change.aimed_at(|target| self.pick(target, luck).map(Target::Nodes))?;
-                if asked == Target::Leader {
-                    self.wish_for(change)?;
-                }
-                self.each(nodes, |world, node| world.ask_for_change(node, change));
+                let number = match asked == Target::Leader {
+                    true => self.wish_for(change, None)?,
+                    false => self.add_change(change, false),
+                };
+                self.each(nodes, |world, node| world.send_change(node, number));
             }
+            Order::ReplaceDisk => self.replace_disks(nodes)?,
             Order::Snapshot => self.each(nodes, |world, node| {
                 if world.environment.processes[node.slot()].up {
                     world.tell(Act::Administer(Target::node(node), Order::Snapshot), None);
@@ -65,30 +72,114 @@ impl<S: System> World<S> {
             // A node that is to hand over to itself has nothing to do.
             let heir = draw_some(heirs & !node.bit(), 1, luck.subkey(u64::from(node.0)));
             if heir != 0 && world.environment.processes[node.slot()].up {
-                let order = Order::Transfer(Target::Nodes(heir));
-                world.tell(Act::Administer(Target::node(node), order), None);
-                world.receive(node, Input::Transfer(NodeId(heir.trailing_zeros() as u8)));
+                let target = NodeId(heir.trailing_zeros() as u8);
+                world.requests.add_transfer(target);
+                if let Some(term) = world.term_led_by(node)
+                    && heir & world.live() & world.roster.committed.members().voters != 0
+                {
+                    world.requests.unfinished_transfer = Some((target, term));
+                }
+                world.ask_for_transfer(node, target);
             }
         });
         (heirs != 0).then_some(())
     }
 
+    pub(crate) fn ask_for_transfer(&mut self, node: NodeId, target: NodeId) {
+        self.tell(Act::Administer(Target::node(node), Order::Transfer(Target::node(target))), None);
+        self.receive(node, Input::Transfer(target));
+    }
+
+    fn term_led_by(&self, node: NodeId) -> Option<Term> {
+        let look = &self.environment.looks[node.slot()];
+        (look.role == Role::Leader).then_some(look.term)
+    }
+
+    /// Records a requested change, and returns its number.
+    fn add_change(&mut self, change: Change, is_retried: bool) -> u32 {
+        let committed = self.roster.committed.members();
+        let completed = change.of(committed) == committed;
+        self.requests.changes.push(ChangeRequest { change, is_retried, term: None, completed });
+        self.requests.changes.len() as u32 - 1
+    }
+
+    fn send_change(&mut self, node: NodeId, number: u32) {
+        let term = self.term_led_by(node);
+        let request = &mut self.requests.changes[number as usize];
+        request.term = term.or(request.term);
+        let change = request.change;
+        self.ask_for_change(node, change);
+    }
+
+    /// Requests a change from the leader, now or as soon as there is one.
+    fn pursue(&mut self, change: Change, replacement: Option<usize>) -> Option<()> {
+        let number = self.wish_for(change, replacement)?;
+        self.leader().into_iter().for_each(|leader| self.send_change(leader, number));
+        Some(())
+    }
+
+    /// Starts to replace the disks of `nodes`: each is removed, wiped, restarted and added again in its
+    /// former role. Returns `None` if no voter would remain.
+    fn replace_disks(&mut self, nodes: u64) -> Option<()> {
+        let members = self.members();
+        if members.voters & !nodes == 0 {
+            return None;
+        }
+        for node in nodes_of(nodes) {
+            let target = Target::node(node);
+            let rejoin = match (members.voters & node.bit(), members.learners & node.bit()) {
+                (0, 0) => Change::Remove(target),
+                (0, _) => Change::Learn(target),
+                _ => Change::Add(target),
+            };
+            let position = self.requests.replacements.len();
+            self.requests.replacements.push(Replacement { node, rejoin, is_wiped: false, completed: false });
+            self.pursue(Change::Remove(target), Some(position))?;
+        }
+        Some(())
+    }
+
+    /// Returns true if every member has applied the removal of `node`, and none has a later configuration
+    /// that includes it. Until then, a member could count the node's vote in an old quorum.
+    fn is_removed_everywhere(&self, node: NodeId) -> bool {
+        let committed = &self.roster.committed;
+        let excludes = |members: Membership| members.everybody() & node.bit() == 0;
+        excludes(committed.members())
+            && nodes_of(committed.members().everybody()).all(|member| {
+                self.environment.looks[member.slot()].last_applied >= committed.members_index()
+                    && excludes(self.membership_at(member))
+            })
+    }
+
+    /// Gives a removed node an empty disk, and requests its former role.
+    fn swap_disk(&mut self, position: usize) {
+        let Replacement { node, rejoin, .. } = self.requests.replacements[position];
+        self.tell(Act::Wipe(Target::node(node)), None);
+        self.wipe(node);
+        self.tell(Act::Restart(Target::node(node)), None);
+        self.restart(node.bit());
+        self.requests.replacements[position].is_wiped = true;
+        self.requests.committed(self.roster.committed.members());
+        if !self.requests.replacements[position].completed {
+            self.pursue(rejoin, None);
+        }
+    }
+
     /// From now on the administrator wants this change, too. Returns `None` if it would leave no voters.
-    fn wish_for(&mut self, change: Change) -> Option<()> {
+    fn wish_for(&mut self, change: Change, replacement: Option<usize>) -> Option<u32> {
         if change.of(self.members()).voters == 0 {
             return None;
         }
         let changed_to = self.environment.changed_to.take();
-        self.roster.wishes.retain(|wish| !wish.is_done(changed_to));
-        self.roster.wished += 1;
-        let number = self.roster.wished;
-        self.roster.wishes.push(Wish { change, number });
+        self.roster.wishes.retain(|wish| wish.replacement.is_some() || !wish.is_done(changed_to));
+        let number = self.add_change(change, true);
+        self.roster.wishes.push(Wish { change, number, replacement });
         self.ask_later(number);
-        Some(())
+        Some(number)
     }
 
     /// Asks a node for the members that it would have after this change.
-    fn ask_for_change(&mut self, node: NodeId, change: Change) {
+    pub(crate) fn ask_for_change(&mut self, node: NodeId, change: Change) {
         let wanted = change.of(self.membership_at(node));
         let Some(command) = wanted.to_command().filter(|_| self.environment.processes[node.slot()].up) else {
             return;
@@ -106,12 +197,20 @@ impl<S: System> World<S> {
     pub(crate) fn ask_again(&mut self, number: u32) {
         let Some(place) = self.roster.wishes.iter().position(|wish| wish.number == number) else { return };
         let wish = self.roster.wishes[place];
-        if wish.is_done(self.environment.changed_to) || self.settle.is_some() {
+        let is_done = match wish.replacement {
+            Some(position) => self.is_removed_everywhere(self.requests.replacements[position].node),
+            None => wish.is_done(self.environment.changed_to),
+        };
+        if is_done || self.settle.is_some() {
             self.roster.wishes.remove(place);
+            if let Some(position) = wish.replacement.filter(|_| self.settle.is_none()) {
+                self.swap_disk(position);
+            }
             return;
         }
-        if let Some(leader) = self.leader() {
-            self.ask_for_change(leader, wish.change);
+        let is_spreading = wish.replacement.is_some() && wish.is_done(Some(self.roster.committed.members()));
+        if let Some(leader) = self.leader().filter(|_| !is_spreading) {
+            self.send_change(leader, number);
         }
         self.ask_later(number);
     }

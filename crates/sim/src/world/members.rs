@@ -21,9 +21,8 @@ pub(crate) struct Roster {
     pub(crate) committed: Committed,
     /// For each node, the last configuration that it has shown. Used only to choose the targets of actions.
     known: Vec<Membership>,
-    /// What the administrator waits for, and how often he has wanted something so far.
+    /// What the administrator waits for.
     pub(crate) wishes: Vec<Wish>,
-    pub(crate) wished: u32,
 }
 
 impl Roster {
@@ -31,7 +30,7 @@ impl Roster {
         let known = vec![Membership::default(); usize::from(plan.nodes)];
         let founders = plan.founders();
         let committed = Committed::new(founders.unwrap_or(Membership::of_first(u32::from(plan.nodes))));
-        Self { founders, committed, known, wishes: Vec::new(), wished: 0 }
+        Self { founders, committed, known, wishes: Vec::new() }
     }
 
     /// A node has shown the configuration that it uses.

@@ -13,6 +13,7 @@ pub(crate) mod liveness;
 pub(crate) mod members;
 pub(crate) mod narration;
 pub mod panic;
+pub(crate) mod requests;
 pub mod scene;
 pub(crate) mod start;
 pub(crate) mod systems;
@@ -36,14 +37,16 @@ use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
 use crate::world::liveness::excuse::LastHeard;
 use crate::world::liveness::livelock::Instant;
+use crate::world::liveness::probes::Probes;
 use crate::world::liveness::settle::Settle;
 use crate::world::liveness::step_down::Contact;
 use crate::world::members::Roster;
+use crate::world::requests::Requests;
 use crate::world::scene::Spectator;
 use crate::world::systems::Systems;
 use crate::world::watch::Watch;
 use whitewater_check::markers::Marker;
-use whitewater_check::observe::Observe;
+use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};
 
 /// A cluster of one system and everything around it.
@@ -60,6 +63,8 @@ pub(crate) struct World<S: System> {
     pub contact: Contact,
     pub settle: Option<Settle>,
     pub last_heard: LastHeard,
+    pub probes: Probes,
+    pub requests: Requests,
     pub roster: Roster,
     pub instant: Instant,
     /// Whether the time of faults is over in a run without a settle phase.
@@ -96,6 +101,8 @@ impl<S: System> World<S> {
             contact: Contact::default(),
             settle: None,
             last_heard: LastHeard::default(),
+            probes: Probes::default(),
+            requests: Requests::default(),
             roster: Roster::new(&plan),
             instant: Instant::default(),
             is_told: false,
@@ -104,7 +111,7 @@ impl<S: System> World<S> {
             ladder: None,
             spectator: None,
             left: false,
-            plan,
+            plan: plan.without_annotations(),
             environment,
             payloads,
         }
@@ -209,6 +216,7 @@ impl<S: System> World<S> {
             if let Some(next) = asked.next {
                 environment.schedule(next, Scheduled::Tick(client));
             }
+            self.watch_lag();
         }
     }
 
@@ -217,6 +225,7 @@ impl<S: System> World<S> {
         self.environment.answers.release(slot);
         if let Some(answer) = answer {
             self.environment.answered(answer);
+            self.watch_answer();
         }
     }
 
@@ -344,6 +353,13 @@ impl<S: System> World<S> {
             Input::Snapshot => return self.call_take_snapshot(at),
             Input::Request(Request { command, read_only, .. }) => {
                 environment.note_request(at, command);
+                let look = &environment.looks[at.node.slot()];
+                if read_only {
+                    environment.clients.reads.received(at.node, command, look);
+                }
+                if look.role != Role::Leader {
+                    return self.handle_at_follower(at.node, Event::Request { command, read_only });
+                }
                 Event::Request { command, read_only }
             }
             Input::Durable(token, cause) => {
@@ -361,6 +377,18 @@ impl<S: System> World<S> {
         if let Some((slot, message)) = in_hand {
             payloads.put_back(slot, message);
             environment.messages.release(slot);
+        }
+    }
+
+    /// Delivers a client request to a node that does not lead, and notes whether it responds or forwards.
+    #[inline(never)]
+    fn handle_at_follower(&mut self, node: NodeId, request: Event<'_, Message<S>>) {
+        let in_flight =
+            |environment: &Environment| environment.messages.in_use() + environment.answers.in_use();
+        let before = in_flight(&self.environment);
+        self.call(node, |replica, effects| replica.handle(request, effects));
+        if in_flight(&self.environment) > before {
+            self.environment.clients.reads.note_responsive(node);
         }
     }
 
@@ -415,9 +443,15 @@ impl<S: System> World<S> {
         replica.seen();
         if self.roster.founders.is_some() {
             self.roster.note(node, replica.membership());
-            self.roster.committed.advance(replica, &look, &environment.processes);
+            if self.roster.committed.advance(replica, &look, &environment.processes) {
+                self.requests.committed(self.roster.committed.members());
+            }
         }
-        if environment.saw(node, &look) | self.contact.concerns(node) {
+        let has_turned = environment.saw(node, &look);
+        if has_turned | self.contact.concerns(node) {
+            if has_turned && look.role == Role::Leader {
+                self.requests.elected(node);
+            }
             self.judge_contact(at, &look);
         }
         if let Some(ladder) = &mut self.ladder {

@@ -88,10 +88,10 @@ fn wrong_members(plan: &Plan) -> Option<String> {
 /// switched off in this run counts, too, so that all seeds of a scenario need the same.
 fn needs(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
     let need = |act: &Act| {
-        let Act::Administer(_, order) = act else { return None };
+        let Act::Administer(_, order) = act.bare() else { return None };
         match order {
             Order::Transfer(_) => Some(Ability::Transfer),
-            Order::Members(_) => Some(Ability::Members),
+            Order::Members(_) | Order::ReplaceDisk => Some(Ability::Members),
             Order::Snapshot => Some(Ability::Snapshots),
             _ => None,
         }

@@ -25,6 +25,8 @@ struct Bugs {
     halts: u64,
     /// The nodes to which n1 sends nothing.
     skips: u64,
+    /// The nodes to which n1 sends nothing after 200 ms.
+    abandons: u64,
     /// The voters that every node claims to use.
     claims: Option<u64>,
 }
@@ -46,6 +48,7 @@ impl System for Bugs {
             campaigns: option("campaigns").is_some(),
             halts: option("halts").unwrap_or(0),
             skips: option("skips").unwrap_or(0),
+            abandons: option("abandons").unwrap_or(0),
             claims: option("claims"),
         })
     }
@@ -82,6 +85,9 @@ impl Replica for Node {
         match event {
             _ if self.bugs.halts & self.id.bit() != 0 => effects.halt(),
             Event::Timer(_) if self.leads() => {
+                if effects.clock() > 200 * crate::MS {
+                    self.bugs.skips |= self.bugs.abandons;
+                }
                 let peers = (1..3).map(NodeId).filter(|peer| self.bugs.skips & peer.bit() == 0);
                 peers.for_each(|peer| effects.send(peer, &Some(self.log.clone())));
                 effects.set_interval_timer(50 * crate::MS);
@@ -238,6 +244,13 @@ fn a_wipe_does_not_excuse_an_unrelated_stall() {
     stalls(&[("skips", 0b010)], &wipe, "but n2 did not catch up,");
     // n3 had received nothing, so the wipe destroyed nothing.
     stalls(&[("skips", 0b100)], &wipe, "but n3 did not catch up,");
+}
+
+#[test]
+fn a_wipe_is_no_excuse_for_a_system_that_recovers_wiped_followers() {
+    let wipe = [r#""wipe": { "node": "n3" }"#];
+    is_excused(&[("abandons", 0b100)], &wipe, "a wipe erased the log of n3");
+    stalls(&[("abandons", 0b100), ("recover_wiped_followers", 1)], &wipe, "but n3 did not catch up,");
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 mod administered;
 mod applies;
+mod combined_faults;
 mod connections;
 mod contact;
 mod excuses;
@@ -14,6 +15,7 @@ mod logs;
 mod mishaps;
 mod named;
 mod pre_votes;
+mod probes;
 mod single;
 mod snapshots;
 mod timers;

@@ -271,7 +271,7 @@ fn a_run_in_which_far_too_much_happens_for_its_time_is_given_up_and_says_so() {
         assert_eq!((end.held, end.what.as_str()), (false, "comes to an end"));
         (steps, end.measured.clone())
     };
-    assert_eq!(ends(1).1, "10158730 events within 10 ms");
+    assert_eq!(ends(1).1, "message storm: 10158730 events within 10 ms; busiest links: 1 from n1 to n2");
     let (steps, measured) = ends(0);
     assert!((100_000..102_000).contains(&steps), "{steps}");
     let says = "livelock: virtual time stayed at 0.0ms for more than 100000 steps; in 500 of the last 1000 \

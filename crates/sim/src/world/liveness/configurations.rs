@@ -51,13 +51,24 @@ impl Committed {
         self.recent.latest
     }
 
-    /// Reads the entries that `replica` is the first to commit.
+    /// The index of the last committed configuration; 0 for the initial one.
+    pub(crate) fn members_index(&self) -> Index {
+        self.recent.index
+    }
+
+    /// Reads the entries that `replica` is the first to commit. Returns true if one is a configuration.
     #[inline(never)]
-    pub(crate) fn advance(&mut self, replica: &impl Observe, look: &Observation, processes: &[Process]) {
+    pub(crate) fn advance(
+        &mut self,
+        replica: &impl Observe,
+        look: &Observation,
+        processes: &[Process],
+    ) -> bool {
         let commit_index = look.commit_index.min(look.last_index);
         if commit_index <= self.index {
-            return;
+            return false;
         }
+        let before = self.recent.index;
         if replica.snapshot().0 > self.index {
             self.read_compacted(replica, processes);
         }
@@ -66,6 +77,7 @@ impl Committed {
             self.recent.read(index, entry);
             (self.index, self.term) = (index, entry.term);
         }
+        self.recent.index != before
     }
 
     /// Reads entries that were committed and compacted in one step, from a disk that still has them.

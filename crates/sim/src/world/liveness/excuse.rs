@@ -104,8 +104,12 @@ impl<S: System> World<S> {
         following != 0 && self.quorum_among(healthy & !following & !leader.bit()) == 0
     }
 
+    fn is_enabled(&self, node: NodeId, option: &str) -> bool {
+        self.plan.system.of_node(node).options.get(option).is_some_and(|value| *value != 0)
+    }
+
     fn has_check_quorum(&self, node: NodeId) -> bool {
-        self.plan.system.of_node(node).options.get("check_quorum").is_some_and(|value| *value != 0)
+        self.is_enabled(node, "check_quorum")
             || self.replicas[node.slot()].as_ref().and_then(Observe::leads_unheard).is_some()
     }
 
@@ -123,6 +127,9 @@ impl<S: System> World<S> {
                 )
             });
         };
+        if self.is_enabled(leader, "recover_wiped_followers") {
+            return None;
+        }
         // A leader's matchIndex never decreases (figure 2), but a later leader starts from 0.
         let wiped = self.wiped_since(term);
         let is_cause = match self.is_probe_answered() {
@@ -139,7 +146,7 @@ impl<S: System> World<S> {
     }
 
     /// The healthy nodes that were wiped in `term` or later, and whose logs are still shorter than before.
-    fn wiped_since(&self, term: Term) -> u64 {
+    pub(super) fn wiped_since(&self, term: Term) -> u64 {
         let matters = |wipe: &&Wipe| {
             wipe.term >= term
                 && self.environment.processes[wipe.node.slot()].disk.last_index() < wipe.last_index

@@ -10,6 +10,8 @@
 //!    with elections.
 //! 3. All nodes come back, and all must have applied the same commands. So `finally` is about the whole cluster.
 //!
+//! After stages 1 and 3, `probes` repeats what the run left unfinished.
+//!
 //! Each stage may take twenty times the longest election timeout, plus the time for the backlog: two mean round trips,
 //! sync included, for every entry of the longest log and every event in an inbox. That is enough for a system that
 //! sends entries one by one and syncs each of them. A faster system never needs that long, but its stalls are noticed
@@ -29,6 +31,7 @@ use crate::world::faults::Standing;
 use crate::world::faults::targets::draw_some;
 use crate::world::liveness::excuse::LastHeard;
 use crate::world::liveness::health::node_list;
+use crate::world::liveness::stall::Stall;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
@@ -95,9 +98,23 @@ impl<S: System> World<S> {
             return;
         }
         let Some(settle) = &self.settle else { return self.begin_to_settle() };
-        if settle.end.is_none() && self.environment.now >= settle.deadline {
-            let end = if self.find_excuse().is_some() { End::Impossible } else { End::Stalled };
-            self.settle = self.settle.map(|settle| Settle { end: Some(end), ..settle });
+        if self.probes.is_active() {
+            self.poll_probe();
+        } else if settle.end.is_none() && self.environment.now >= settle.deadline {
+            self.fail_stage();
+        }
+    }
+
+    /// Ends the phase, because a stage or a probe has timed out.
+    pub(super) fn fail_stage(&mut self) {
+        let end = if self.find_excuse().is_some() { End::Impossible } else { End::Stalled };
+        self.settle = self.settle.map(|settle| Settle { end: Some(end), ..settle });
+    }
+
+    /// After a probe, the cluster must complete a write and catch up again.
+    pub(super) fn repeat_stage(&mut self) {
+        if let Some(settle) = self.settle {
+            self.ask_anew(settle.stage);
         }
     }
 
@@ -165,11 +182,17 @@ impl<S: System> World<S> {
 
     /// Begins a stage with a new request that the cluster must answer.
     fn ask_anew(&mut self, stage: Stage) {
+        let write = self.send_probe_write();
+        self.leave_alone(stage, write);
+    }
+
+    /// Starts a write that is retried until it completes.
+    pub(super) fn send_probe_write(&mut self) -> Command {
         let environment = &mut self.environment;
         let asked = environment.clients.probe(PROBE, environment.now, &environment.keys);
         environment.invoke(&asked);
         environment.request(asked.request);
-        self.leave_alone(stage, asked.request.command);
+        asked.request.command
     }
 
     /// Begins a stage. From now on the cluster gets no help and must settle in time.
@@ -190,7 +213,7 @@ impl<S: System> World<S> {
     }
 
     /// How long a stage may take if the scenario does not say.
-    fn patience(&self) -> Nanos {
+    pub(super) fn patience(&self) -> Nanos {
         let round_trips = self.backlog().saturating_mul(2);
         let backlog = round_trips.saturating_mul(self.environment.mean_round_trip());
         let times = if self.roster.founders.is_some() { PATIENCE * CHANGES } else { PATIENCE };
@@ -221,18 +244,22 @@ impl<S: System> World<S> {
     #[inline(never)]
     fn settles(&mut self, settle: Settle) -> bool {
         let answered = self.environment.clients.is_answered(settle.probe);
-        if !answered || !self.take_news() || !self.agree() {
+        if !answered || self.probes.is_active() || !self.take_news() || !self.agree() {
             return false;
         }
+        // The simulator causes the elections that follow.
+        self.requests.close_transfers();
         let goes_on = match settle.stage {
-            Stage::Recovered => self.crash_leader() || self.complete(settle.probe),
+            Stage::Recovered => self.start_probe(false) || self.crash_leader() || self.complete(settle.probe),
             Stage::LeaderCrashed => self.complete(settle.probe),
             Stage::Complete => false,
         };
-        if !goes_on {
-            self.settle = Some(Settle { end: Some(End::Settled), ..settle });
+        if goes_on {
+            return false;
         }
-        !goes_on
+        let end = (!self.start_probe(true)).then_some(End::Settled);
+        self.settle = Some(Settle { end, stage: Stage::Complete, ..settle });
+        end.is_some()
     }
 
     /// Returns true if a node or a link has changed since the last call.
@@ -299,7 +326,7 @@ impl<S: System> World<S> {
 
     /// The healthy members that are linked to the leader, including itself. The leader's own configuration
     /// can add to the committed members, but cannot exempt one.
-    fn must_follow(&self, leader: NodeId) -> u64 {
+    pub(super) fn must_follow(&self, leader: NodeId) -> u64 {
         let members = self.roster.committed.members().everybody() | self.membership_at(leader).everybody();
         // A node that halts is restarted for the last stage, and must stay up then.
         let is_last = self.settle.is_some_and(|settle| settle.stage == Stage::Complete);
@@ -333,10 +360,14 @@ impl<S: System> World<S> {
     /// quorum could have settled.
     pub(crate) fn stalled(&self) -> Option<Finding> {
         let settle = self.settle.filter(|settle| settle.end == Some(End::Stalled))?;
+        if let Some(failure) = &self.probes.failure {
+            return Some(failure.clone());
+        }
         let at = settle.began;
         let waited = span(self.environment.now - at.time);
         let text = format!(
-            "cluster did not recover within {waited}: {}, {}",
+            "{} within {waited}: {}, {}",
+            Stall::Recovery.title(),
             self.obstacle(),
             self.why_not_excused()
         );
@@ -355,6 +386,11 @@ impl<S: System> World<S> {
             (1, _) => format!("although {} is up", node_list(quorum)),
             _ => format!("although {} are up and connected", node_list(quorum)),
         }
+    }
+
+    /// The heading of the probe that failed, if one did.
+    pub(crate) fn failed_probe(&self) -> Option<&'static str> {
+        self.probes.failure.as_ref().map(|failure| Stall::of(failure).title())
     }
 
     /// What the cluster has failed to do.

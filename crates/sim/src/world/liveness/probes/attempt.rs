@@ -1,0 +1,70 @@
+//! The retries and the deadline of a probe.
+
+use crate::replica::{Ability, System};
+use crate::text::span;
+use crate::world::World;
+use crate::world::liveness::stall::Stall;
+use whitewater_check::observe::Observe;
+use whitewater_check::types::{At, Nanos, NodeId};
+
+/// The time between attempts, in maximum election timeouts. A leader aborts a transfer after one.
+const RETRY: Nanos = 2;
+
+/// The result of polling a probe.
+pub(super) enum Status {
+    Pending,
+    Finished,
+    /// The node concerned, and the failure message.
+    Failed(NodeId, String),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Attempts {
+    /// The start of the probe, and the leader at that time.
+    pub began: At,
+    limit: Nanos,
+    next: Nanos,
+    pub count: u64,
+}
+
+impl Attempts {
+    pub(super) fn has_expired(&self, now: Nanos) -> bool {
+        now - self.began.time >= self.limit
+    }
+
+    pub(super) fn failed(&self, stall: Stall, node: NodeId, detail: &str) -> Status {
+        Status::Failed(node, format!("{} within {}: {detail}", stall.title(), span(self.limit)))
+    }
+}
+
+impl<S: System> World<S> {
+    pub(super) fn new_attempts(&self, leader: NodeId) -> Attempts {
+        let began = At { time: self.environment.now, step: self.environment.steps, node: leader };
+        let limit = self.patience().max(self.plan.settle_within.unwrap_or(0));
+        Attempts { began, limit, next: began.time, count: 0 }
+    }
+
+    /// If an attempt is due and there is a leader, counts the attempt and returns the leader.
+    pub(super) fn next_attempt(&mut self, attempts: &mut Attempts) -> Option<NodeId> {
+        let now = self.environment.now;
+        let (leader, term) = self.leader_and_term().filter(|_| now >= attempts.next)?;
+        let replica = self.replicas[leader.slot()].as_ref()?;
+        // Reads and changes wait for a commit in the leader's term, and not every Raft appends a no-op.
+        if replica.term(replica.look().last_index) != Some(term) {
+            self.send_probe_write();
+        }
+        attempts.next = now.saturating_add(self.plan.timing.election_timeout_max.saturating_mul(RETRY));
+        attempts.count += 1;
+        Some(leader)
+    }
+
+    /// The nodes that a probe may depend on: up, healthy, and not missing entries after a wipe.
+    pub(super) fn available(&self) -> u64 {
+        self.live() & self.healthy() & !self.wiped_since(0)
+    }
+
+    /// The available nodes that support `ability`.
+    pub(super) fn available_with(&self, ability: Ability) -> u64 {
+        self.available() & self.node_set(|node| self.systems.of(node).abilities().contains(&ability))
+    }
+}

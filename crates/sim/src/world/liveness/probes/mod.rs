@@ -1,0 +1,124 @@
+//! Probes: extra stages of the settle phase that repeat, on a healthy cluster, what the run left unfinished.
+//!
+//! A fault may legitimately lose a read, a transfer or a membership change, so an unfinished request is only
+//! a reason to probe. A run that leaves nothing unfinished has no probes.
+
+mod attempt;
+mod catch_up;
+mod change;
+mod read;
+mod transfer;
+
+use crate::queue::event::Scheduled;
+use crate::record::admin_requests::Orders;
+use crate::replica::System;
+use crate::world::World;
+use crate::world::faults::Standing;
+use attempt::{Attempts, Status};
+use catch_up::{CatchUpProbe, LagWatch};
+use change::ChangeProbe;
+use read::ReadProbe;
+use transfer::TransferProbe;
+use whitewater_check::finding::{Fact, Finding};
+use whitewater_check::property::Property;
+use whitewater_check::types::{At, Nanos};
+
+/// How often a probe is polled within the maximum election timeout.
+const POLLS: Nanos = 8;
+
+#[derive(Clone, Copy, Debug)]
+enum Probe {
+    Change(ChangeProbe),
+    Read(ReadProbe),
+    Transfer(TransferProbe),
+    CatchUp(CatchUpProbe),
+}
+
+/// The probes of a run. At most one is active.
+#[derive(Debug, Default)]
+pub(crate) struct Probes {
+    active: Option<(Probe, Attempts)>,
+    next_poll: Nanos,
+    lag: LagWatch,
+    /// The counts of admin requests before the first probe.
+    orders: Option<Orders>,
+    pub failure: Option<Finding>,
+}
+
+impl Probes {
+    pub(crate) fn is_active(&self) -> bool {
+        self.active.is_some()
+    }
+}
+
+impl<S: System> World<S> {
+    /// Starts the next probe. Returns false if none is needed.
+    ///
+    /// Before the last stage, it considers only requests of the current term: a leader that is stuck would
+    /// be repaired by the crash in stage 2.
+    pub(crate) fn start_probe(&mut self, is_last_stage: bool) -> bool {
+        let Some((leader, term)) = self.leader_and_term() else { return false };
+        let since = if is_last_stage { 0 } else { term };
+        let mut probe = None;
+        if self.can_probe_requests() {
+            probe = self
+                .joint_probe()
+                .map(Probe::Change)
+                .or_else(|| self.read_probe(since, term).map(Probe::Read))
+                .or_else(|| self.change_probe(since).map(Probe::Change))
+                .or_else(|| self.transfer_probe(since, leader).map(Probe::Transfer));
+        }
+        if is_last_stage {
+            probe = probe.or_else(|| self.catch_up_probe().map(Probe::CatchUp));
+        }
+        let Some(probe) = probe else { return false };
+        self.probes.orders.get_or_insert(self.environment.tally.orders);
+        self.probes.active = Some((probe, self.new_attempts(leader)));
+        self.poll_after(0);
+        true
+    }
+
+    /// Requests use messages that only the system knows, so any standing fault of a link or a clock might
+    /// prevent them.
+    fn can_probe_requests(&self) -> bool {
+        let Standing { cuts, interceptions, drifting, .. } = Standing::of(&self.timeline.standing);
+        cuts.is_empty() && interceptions.is_empty() && drifting == 0
+    }
+
+    fn poll_after(&mut self, delay: Nanos) {
+        self.probes.next_poll = self.environment.now.saturating_add(delay);
+        self.environment.schedule(delay, Scheduled::End);
+    }
+
+    /// Advances the active probe, if that is due.
+    pub(crate) fn poll_probe(&mut self) {
+        let is_due = self.environment.now >= self.probes.next_poll;
+        let Some((mut probe, mut attempts)) = self.probes.active.take_if(|_| is_due) else { return };
+        let status = match &mut probe {
+            Probe::Change(probe) => self.poll_change(probe, &mut attempts),
+            Probe::Read(probe) => self.poll_read(probe, &mut attempts),
+            Probe::Transfer(probe) => self.poll_transfer(probe, &mut attempts),
+            Probe::CatchUp(probe) => self.poll_catch_up(probe, &attempts),
+        };
+        match status {
+            Status::Pending => {
+                self.probes.active = Some((probe, attempts));
+                self.poll_after((self.plan.timing.election_timeout_max / POLLS).max(1));
+            }
+            Status::Finished => self.repeat_stage(),
+            Status::Failed(node, text) => {
+                let at = At { node, ..attempts.began };
+                let facts = vec![Fact::new(at, text)];
+                self.probes.failure = Some(Finding { property: Property::Progress, at, facts });
+                self.fail_stage();
+            }
+        }
+    }
+
+    /// Restores the counts of admin requests to those of the scenario.
+    pub(crate) fn discount_probes(&mut self) {
+        if let Some(orders) = self.probes.orders {
+            self.environment.tally.orders = orders;
+        }
+    }
+}

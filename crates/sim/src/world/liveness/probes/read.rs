@@ -1,0 +1,62 @@
+//! Checks that a leader answers a read, and that a follower or learner answers or rejects one.
+
+use super::attempt::{Attempts, Status};
+use crate::clients::Request;
+use crate::record::trace::What;
+use crate::replica::System;
+use crate::text::nodes_of;
+use crate::world::World;
+use crate::world::liveness::stall::Stall;
+use whitewater_check::types::{NodeId, Term};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ReadProbe {
+    node: NodeId,
+    request: Option<Request>,
+}
+
+impl<S: System> World<S> {
+    /// A probe for a member that left its last read unanswered in the term `since` or later.
+    pub(super) fn read_probe(&self, since: Term, current: Term) -> Option<ReadProbe> {
+        let members = self.roster.committed.members().everybody() & self.available();
+        let reads = &self.environment.clients.reads;
+        // Deposed leaders routinely drop their pending reads.
+        let is_suspect = |node: &NodeId| {
+            reads
+                .unanswered(*node)
+                .is_some_and(|read| read.term >= if read.at_leader { current } else { since })
+        };
+        Some(ReadProbe { node: nodes_of(members).find(is_suspect)?, request: None })
+    }
+
+    pub(super) fn poll_read(&mut self, probe: &mut ReadProbe, attempts: &mut Attempts) -> Status {
+        let node = probe.node;
+        let members = self.roster.committed.members();
+        let is_member = members.everybody() & node.bit() != 0;
+        if !is_member || self.environment.clients.reads.unanswered(node).is_none() {
+            return Status::Finished;
+        }
+        if attempts.has_expired(self.environment.now) {
+            let role = if members.learners & node.bit() == 0 { "follower" } else { "learner" };
+            let failure = match self.leader() == Some(node) {
+                true => format!("leader {node} is connected to a healthy quorum, but did not answer"),
+                false => format!("{role} {node} is up and connected, but neither answered nor rejected"),
+            };
+            let detail = format!("{failure} the read in {} attempts", attempts.count);
+            return attempts.failed(Stall::Read, node, &detail);
+        }
+        if self.next_attempt(attempts).is_some() {
+            let environment = &mut self.environment;
+            if let Some(request) = probe.request {
+                environment.note_client(What::AskedAgain, node, request.command);
+            }
+            let request = *probe.request.get_or_insert_with(|| {
+                let asked = environment.clients.read_from(node, environment.now, &environment.keys);
+                environment.invoke(&asked);
+                asked.request
+            });
+            environment.request(request);
+        }
+        Status::Pending
+    }
+}

@@ -1,0 +1,63 @@
+//! Checks that leadership can be transferred to an up-to-date voter (thesis §3.10).
+
+use super::attempt::{Attempts, Status};
+use crate::replica::{Ability, System};
+use crate::text::nodes_of;
+use crate::world::World;
+use crate::world::liveness::stall::Stall;
+use whitewater_check::types::{Nanos, NodeId, Term};
+
+/// A leader may abort a transfer after an election timeout, so this many round trips must fit into one.
+const ROUND_TRIPS: Nanos = 3;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TransferProbe {
+    target: NodeId,
+    /// The run's count of refused transfers at the start of the probe, and at the last attempt.
+    refused_before: u64,
+    refused: u64,
+}
+
+impl<S: System> World<S> {
+    /// A probe if the last transfer that could have completed did not, in the term `since` or later.
+    pub(super) fn transfer_probe(&mut self, since: Term, leader: NodeId) -> Option<TransferProbe> {
+        let (target, _) = self.requests.unfinished_transfer.filter(|(_, term)| *term >= since)?;
+        let duration = self.environment.mean_round_trip().saturating_mul(ROUND_TRIPS);
+        let is_feasible = duration <= self.plan.timing.election_timeout_min;
+        let target = self.transfer_target(leader, target.0).filter(|_| is_feasible)?;
+        self.requests.unfinished_transfer = None;
+        let refused = self.environment.tally.orders.transfers.refused;
+        Some(TransferProbe { target, refused_before: refused, refused })
+    }
+
+    /// The first voter, counting cyclically from `first`, to which `leader` can transfer.
+    fn transfer_target(&self, leader: NodeId, first: u8) -> Option<NodeId> {
+        let able = self.available_with(Ability::Transfer);
+        let targets = able & self.roster.committed.members().voters & !leader.bit();
+        nodes_of(targets).min_by_key(|node| node.0.wrapping_sub(first)).filter(|_| able & leader.bit() != 0)
+    }
+
+    pub(super) fn poll_transfer(&mut self, probe: &mut TransferProbe, attempts: &mut Attempts) -> Status {
+        if self.leader() == Some(probe.target) {
+            return Status::Finished;
+        }
+        let refused = self.environment.tally.orders.transfers.refused;
+        if attempts.has_expired(self.environment.now) {
+            let detail = format!(
+                "voter {} is up and connected, but did not become leader ({} requests, {} refused)",
+                probe.target,
+                attempts.count,
+                refused - probe.refused_before
+            );
+            return attempts.failed(Stall::Transfer, probe.target, &detail);
+        }
+        if let Some(leader) = self.next_attempt(attempts) {
+            // A system may rule out particular targets, for example by priority.
+            let first = probe.target.0 + u8::from(refused > probe.refused);
+            let Some(target) = self.transfer_target(leader, first) else { return Status::Finished };
+            (probe.target, probe.refused) = (target, refused);
+            self.ask_for_transfer(leader, target);
+        }
+        Status::Pending
+    }
+}
