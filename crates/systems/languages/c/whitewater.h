@@ -126,35 +126,9 @@ struct ww {
     struct ww_event event;
 };
 
-static inline void ww_fail(const char *why, const char *where)
-{
-    fprintf(stderr, "whitewater.h: %s: %.60s\n", why, where);
-    exit(2);
-}
-
-/* Reserves `size` more bytes plus a NUL terminator, and returns a pointer to them. */
-static inline char *ww_room(struct ww_text *text, size_t size)
-{
-    if (text->room - text->size <= size) {
-        text->room = 2 * text->room + size + 64;
-        text->text = (char *)realloc(text->text, text->room);
-        if (text->text == NULL) ww_fail("out of memory", "");
-    }
-    return text->text + text->size;
-}
-
-static inline void ww_print(struct ww_text *text, const char *format, ...)
-{
-    va_list values, again;
-    int size;
-    va_start(values, format);
-    va_copy(again, values);
-    size = vsnprintf(ww_room(text, 120), 120, format, values);
-    if (size >= 120) vsnprintf(ww_room(text, (size_t)size), (size_t)size + 1, format, again);
-    va_end(again);
-    va_end(values);
-    text->size += (size_t)size;
-}
+/* Internal helpers, defined in whitewater_events.h. */
+static inline char *ww_room(struct ww_text *text, size_t size);
+static inline void ww_print(struct ww_text *text, const char *format, ...);
 
 /* ---- Effects ---- */
 
@@ -305,7 +279,8 @@ static inline void ww_send(struct ww *ww, int to, struct ww_info info, const voi
     int is_append_reply = strcmp(info.kind, WW_APPEND_ENTRIES_REPLY) == 0;
     ww_begin(ww, "");
     ww_print(text, "{\"send\":{\"to\":%d,\"kind\":\"%s\",\"term\":%" PRIu64, to, info.kind, info.term);
-    if (is_append_reply || strcmp(info.kind, WW_REQUEST_VOTE_REPLY) == 0) {
+    int grants_pre_vote = info.granted && strcmp(info.kind, "PreVoteReply") == 0;
+    if (is_append_reply || grants_pre_vote || strcmp(info.kind, WW_REQUEST_VOTE_REPLY) == 0) {
         ww_print(text, ",\"granted\":%s", info.granted ? "true" : "false");
     }
     if (is_append_reply && info.granted) ww_print(text, ",\"acknowledged\":%" PRIu64, info.acknowledged);
@@ -409,13 +384,20 @@ static inline void ww_restore(struct ww *ww, struct ww_snapshot snapshot)
     ww_print(&ww->effects, "}");
 }
 
+/* Reports a stored snapshot chunk, numbered from 1. `ww_restore` is then checked to have all of them. */
+static inline void ww_store_chunk(struct ww *ww, uint64_t last_index, int number, int count)
+{
+    ww_begin(ww, "{\"store_chunk\":{\"last_index\":");
+    ww_print(&ww->effects, "%" PRIu64 ",\"number\":%d,\"count\":%d}}", last_index, number, count);
+}
+
 /* Stops the node until the simulator restarts it. */
 static inline void ww_halt(struct ww *ww)
 {
     ww_begin(ww, "\"halt\"");
 }
 
-/* Reports the outcome of a leadership transfer: "done", "gave_up" or "refused". */
+/* Reports a transfer's outcome: "elected" (`to` leads), "done" (this node stepped down), "gave_up" or "refused". */
 static inline void ww_transferred(struct ww *ww, int to, const char *outcome)
 {
     ww_begin(ww, "");
@@ -447,6 +429,8 @@ struct ww_state {
     uint64_t from;
     const struct ww_entry *entries;
     size_t n_entries;
+    uint64_t leads_unheard; /* With CheckQuorum: the max time that a leader stays without a quorum. */
+    int strict_lease;       /* Whether to check every lease read; the protocol reference gives the rules. */
 };
 
 /* Reports the node's state to the checkers. Optional if the state is unchanged. */
@@ -461,6 +445,8 @@ static inline void ww_state(struct ww *ww, struct ww_state state)
         ww_print(text, ",\"members\":");
         ww_print_members(text, state.members);
     }
+    if (state.leads_unheard != 0) ww_print(text, ",\"leads_unheard\":%" PRIu64, state.leads_unheard);
+    if (state.strict_lease) ww_print(text, ",\"strict_lease\":true");
     if (state.from != 0) {
         ww_print(text, ",\"log\":{");
         ww_print_entries(text, state.from, state.entries, state.n_entries);

@@ -2,6 +2,38 @@
 #ifndef WHITEWATER_EVENTS_H
 #define WHITEWATER_EVENTS_H
 
+/* ---- Buffers ---- */
+
+static inline void ww_fail(const char *why, const char *where)
+{
+    fprintf(stderr, "whitewater.h: %s: %.60s\n", why, where);
+    exit(2);
+}
+
+/* Reserves `size` more bytes plus a NUL terminator, and returns a pointer to them. */
+static inline char *ww_room(struct ww_text *text, size_t size)
+{
+    if (text->room - text->size <= size) {
+        text->room = 2 * text->room + size + 64;
+        text->text = (char *)realloc(text->text, text->room);
+        if (text->text == NULL) ww_fail("out of memory", "");
+    }
+    return text->text + text->size;
+}
+
+static inline void ww_print(struct ww_text *text, const char *format, ...)
+{
+    va_list values, again;
+    int size;
+    va_start(values, format);
+    va_copy(again, values);
+    size = vsnprintf(ww_room(text, 120), 120, format, values);
+    if (size >= 120) vsnprintf(ww_room(text, (size_t)size), (size_t)size + 1, format, again);
+    va_end(again);
+    va_end(values);
+    text->size += (size_t)size;
+}
+
 /* ---- Reading ---- */
 
 static inline void ww_expect(struct ww *ww, char wanted)

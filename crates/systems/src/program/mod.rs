@@ -138,6 +138,7 @@ impl System for Program {
             progress: Vec::new(),
             members,
             leads_unheard: None,
+            strict_lease: false,
             written: None,
             nodes: boot.voters,
         };
@@ -183,6 +184,7 @@ struct Server {
     progress: Vec<Option<[Index; 2]>>,
     members: Option<Membership>,
     leads_unheard: Option<Nanos>,
+    strict_lease: bool,
     /// The last term that the program has written in this step.
     written: Option<Term>,
     /// How many nodes there are.
@@ -329,14 +331,13 @@ impl Server {
             Effect::Restore(snapshot) => effects.restore(named(&snapshot, states)),
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::Halt => effects.halt(),
-            Effect::Transferred(protocol::Transferred { to, outcome }) => {
-                let outcome = match outcome {
-                    Outcome::Done => Transferred::Done,
-                    Outcome::GaveUp => Transferred::GaveUp,
-                    Outcome::Refused => Transferred::Refused,
-                };
-                effects.transferred(node(to), outcome);
-            }
+            Effect::StoreChunk(chunk) => effects.store_chunk(chunk.last_index, chunk.number, chunk.count),
+            Effect::Transferred(protocol::Transferred { to, outcome }) => match outcome {
+                Outcome::Elected => effects.transfer_completed(node(to)),
+                Outcome::Done => effects.transferred(node(to), Transferred::Done),
+                Outcome::GaveUp => effects.transferred(node(to), Transferred::GaveUp),
+                Outcome::Refused => effects.transferred(node(to), Transferred::Refused),
+            },
             Effect::MembersChanged(members) => effects.members_changed(membership(&members)),
             Effect::ChangeRefused => effects.change_refused(),
         }
@@ -404,6 +405,7 @@ impl Server {
         self.look.commit_index = state.commit_index;
         self.look.last_applied = state.last_applied;
         self.leads_unheard = state.leads_unheard;
+        self.strict_lease = state.strict_lease;
         if let Some(members) = &state.members {
             self.members = Some(membership(members));
         }
@@ -438,6 +440,10 @@ impl Observe for Server {
 
     fn leads_unheard(&self) -> Option<Nanos> {
         self.leads_unheard
+    }
+
+    fn has_strict_lease(&self) -> bool {
+        self.strict_lease
     }
 
     fn membership(&self) -> Option<Membership> {

@@ -191,6 +191,7 @@ pub(super) enum Effect<'a> {
     #[serde(borrow)]
     Keep(Cow<'a, str>),
     Halt,
+    StoreChunk(Chunk),
     Transferred(Transferred),
     MembersChanged(Members),
     ChangeRefused,
@@ -262,9 +263,19 @@ pub(super) struct Transferred {
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Outcome {
+    Elected,
     Done,
     GaveUp,
     Refused,
+}
+
+/// A chunk of the snapshot that ends at `last_index`. Chunks are numbered from 1 to `count`.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Chunk {
+    pub(super) last_index: Index,
+    pub(super) number: u32,
+    pub(super) count: u32,
 }
 
 /// A node's state after a step. Omit it if unchanged.
@@ -277,6 +288,9 @@ pub(super) struct State<'a> {
     pub(super) last_applied: Index,
     /// With CheckQuorum: the max time, in nanoseconds, before a leader without a quorum steps down.
     pub(super) leads_unheard: Option<Nanos>,
+    /// Whether a lease lasts at most the min election timeout, and ends when the leader sends `TimeoutNow`.
+    #[serde(default)]
+    pub(super) strict_lease: bool,
     #[serde(borrow)]
     pub(super) log: Option<Tail<'a>>,
     pub(super) members: Option<Members>,

@@ -64,8 +64,9 @@ type Message struct {
 // Outcome is the result of a leadership transfer.
 type Outcome string
 
-// The outcomes of a transfer.
+// The outcomes of a transfer. Elected claims that the target became leader, Done only that this node stepped down.
 const (
+	Elected Outcome = "elected"
 	Done    Outcome = "done"
 	GaveUp  Outcome = "gave_up"
 	Refused Outcome = "refused"
@@ -215,6 +216,16 @@ func (e *Effects) Restore(snapshot Snapshot) {
 	out := e.begin("restore")
 	out.snapshot(&snapshot)
 	out.raw("}")
+}
+
+// StoreChunk reports that a chunk, numbered from 1 to count, was added to the snapshot being received. Restore
+// is then checked to have every chunk of that snapshot.
+func (e *Effects) StoreChunk(lastIndex uint64, number, count int) {
+	out := e.object("store_chunk")
+	out.number("last_index", lastIndex)
+	out.number("number", uint64(number))
+	out.number("count", uint64(count))
+	out.raw("}}")
 }
 
 // Keep stores extra metadata with the next record. After a restart it is available as Start.Kept.

@@ -49,8 +49,23 @@ type Waiter interface {
 
 // Tracker is for nodes that expose a leader's replication progress to the checkers.
 type Tracker interface {
-	// Progress returns matchIndex and nextIndex of another node.
+	// Progress returns matchIndex and nextIndex of another node. It is not called for nodes outside
+	// State.Members.
 	Progress(peer int) (match, next uint64)
+}
+
+// QuorumChecker is for nodes with CheckQuorum.
+type QuorumChecker interface {
+	// LeadsUnheard returns the max time that a leader remains leader without hearing from a quorum, or 0 if
+	// CheckQuorum is disabled.
+	LeadsUnheard() time.Duration
+}
+
+// LeaseHolder is for nodes that have every lease read checked.
+type LeaseHolder interface {
+	// HasStrictLease reports whether a lease relies only on followers refusing votes for the min election
+	// timeout, and is void for the rest of the term once the leader sends TimeoutNow.
+	HasStrictLease() bool
 }
 
 // Transferrer is for nodes that support leadership transfer.
@@ -115,6 +130,18 @@ type Members struct {
 	Voters   []int
 	Outgoing []int
 	Learners []int
+}
+
+// includes reports whether a node is a voter, an outgoing voter or a learner.
+func (m *Members) includes(node int) bool {
+	for _, nodes := range [...][]int{m.Voters, m.Outgoing, m.Learners} {
+		for _, member := range nodes {
+			if member == node {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Role is the role of a node in its term.

@@ -205,6 +205,12 @@ func (c *cluster) show(process *process) {
 	state, log := process.node.State(), c.effects.log
 	c.seen = c.seen[:0]
 	c.seen.state(&state)
+	if checker, checks := process.node.(QuorumChecker); checks && checker.LeadsUnheard() > 0 {
+		c.seen.number("leads_unheard", uint64(checker.LeadsUnheard()))
+	}
+	if holder, holds := process.node.(LeaseHolder); holds && holder.HasStrictLease() {
+		c.seen.truth("strict_lease", true)
+	}
 	if isNew(c.seen, &process.state) || len(log) > 0 {
 		c.answer.key("state")
 		c.answer = append(c.answer, c.seen...)
@@ -219,7 +225,7 @@ func (c *cluster) show(process *process) {
 		return
 	}
 	c.seen = c.seen[:0]
-	c.seen.progress(tracker, c.event.node, process.voters)
+	c.seen.progress(tracker, c.event.node, process.voters, state.Members)
 	if isNew(c.seen, &process.progress) {
 		c.answer.key("progress")
 		c.answer = append(c.answer, c.seen...)

@@ -92,7 +92,9 @@ func TestEffects(t *testing.T) {
 			do.Keep("\n")
 			do.Halt()
 		},
-		`{"transferred":{"to":2,"outcome":"gave_up"}}`: func(do *Effects) { do.Transferred(2, GaveUp) },
+		`{"store_chunk":{"last_index":4,"number":1,"count":3}}`: func(do *Effects) { do.StoreChunk(4, 1, 3) },
+		`{"transferred":{"to":2,"outcome":"elected"}}`:          func(do *Effects) { do.Transferred(2, Elected) },
+		`{"transferred":{"to":2,"outcome":"gave_up"}}`:          func(do *Effects) { do.Transferred(2, GaveUp) },
 		`{"members_changed":{"voters":[1,2],"outgoing":[],"learners":[]}},"change_refused"`: func(do *Effects) {
 			do.MembersChanged(members)
 			do.ChangeRefused()
@@ -125,6 +127,18 @@ func TestShowsOnlyWhatHasChanged(t *testing.T) {
 	expect(t, got[1], `{`+leader+`},"progress":[[1,2],null,[3,4]]}`)
 	expect(t, got[2], `{}`)
 	expect(t, got[3], `{`+leader+`,"log":{"from":9,"entries":[{"term":1}]}}}`)
+}
+
+type leaseHolder struct{ *recorder }
+
+func (leaseHolder) LeadsUnheard() time.Duration { return 300 }
+func (leaseHolder) HasStrictLease() bool        { return true }
+
+func TestShowsGuaranteesAndOnlyMembersProgress(t *testing.T) {
+	node := leaseHolder{&recorder{state: State{Role: Leader, Members: &Members{Voters: []int{2}, Learners: []int{3}}}}}
+	c := cluster{program: Program{Start: func(Start, *Effects) Node { return node }}}
+	_, got, _ := strings.Cut(string(c.answered([]byte(start))), `"learners":[3]},`)
+	expect(t, got, `"leads_unheard":300,"strict_lease":true},"progress":[null,null,[3,4]]}`+"\n")
 }
 
 func TestPanics(t *testing.T) {

@@ -116,11 +116,11 @@ func (l *line) state(state *State) {
 	}
 }
 
-func (l *line) progress(tracker Tracker, leader, voters int) {
+func (l *line) progress(tracker Tracker, leader, voters int, members *Members) {
 	l.raw("[")
 	for peer := 1; peer <= voters; peer++ {
 		l.comma()
-		if peer == leader {
+		if peer == leader || members != nil && !members.includes(peer) {
 			l.raw("null")
 			continue
 		}
