@@ -115,7 +115,7 @@ pub fn shrink_with(
     });
     let palette = random_plans::palette(first.story.as_deref());
     let from = Size { steps: seen.step, faults, nodes: case.plan.nodes };
-    let plan = Plan { expect: Vec::new(), measures: Vec::new(), free: false, ..case.plan.clone() };
+    let plan = Plan { measures: Vec::new(), free: false, ..case.plan.clone().without_expectations() };
     let now = Candidate { plan, seen, cost: u64::MAX };
     let mut shrinker = Shrinker {
         pool,

@@ -8,7 +8,7 @@ use whitewater_check::types::{Nanos, NodeId, Term};
 use whitewater_sim::distribution::Distribution;
 use whitewater_sim::plan::{
     Act, ClockPlan, CrashLeaves, DiskPlan, Due, MEMBERS, MessagePick, Order, Plan, SystemConfig, Target,
-    TimelineAct, Timing,
+    TimelineAct, Timing, Traffic,
 };
 
 /// Heartbeat intervals to try. Longer ones mean fewer messages.
@@ -267,7 +267,16 @@ fn simpler(act: &TimelineAct, nodes: u8) -> Vec<TimelineAct> {
             (0..*effects).map(|n| TimelineAct { act: Act::CrashAfterEffects(*target, n), ..act.clone() }),
         );
     }
-    if act.lasts.is_some() {
+    if let Act::Traffic(Traffic::Straggle(straggle)) = act.act {
+        let (mut connected, mut rounded) = (straggle, straggle);
+        connected.isolate = None;
+        rounded.takes = straggle.takes.map(|takes| takes / MS * MS);
+        let changed = [connected, rounded].into_iter().filter(|way| *way != straggle);
+        ways.extend(
+            changed.map(|way| TimelineAct { act: Act::Traffic(Traffic::Straggle(way)), ..act.clone() }),
+        );
+    }
+    if act.lasts.is_some() && act.act != Act::Traffic(Traffic::Quiet) {
         ways.push(TimelineAct { lasts: None, ..act.clone() });
     }
     ways
@@ -283,8 +292,9 @@ pub(super) fn without_nodes(plan: &Plan, gone: u64) -> Plan {
         0 => None,
         bit => Some(NodeId(u64::trailing_zeros(bit) as u8)),
     };
-    let fewer =
-        |act: &TimelineAct| without(&act.act, &squeezed).map(|does| TimelineAct { act: does, ..act.clone() });
+    let fewer = |act: &TimelineAct| {
+        without(act.act.bare(), &squeezed).map(|does| TimelineAct { act: does, ..act.clone() })
+    };
     let mut stored = plan.stored.clone();
     stored.iter_mut().for_each(|stored| stored.nodes = squeezed(stored.nodes));
     stored.retain(|stored| stored.nodes != 0);

@@ -97,9 +97,10 @@ pub(crate) const ENTRIES: &[Entry] = &[
     campaign("campaign/membership", 3_900, 40).needing(MEMBERS),
     campaign("campaign/liveness", 11_000, 25),
     campaign("campaign/mixed", 9_400, 115).busy(),
-    campaign("campaign/late", 12_000, 220).busy(),
+    campaign("campaign/late", 12_000, 180).busy(),
     campaign("campaign/leases", 8_500, 25).busy().needing(Needs::All(&["lease_reads", "lease_drift"])),
-    campaign("campaign/production", 18_000, 300).busy().needing(ANY_EXTENSION),
+    campaign("campaign/production", 18_000, 180).busy().needing(ANY_EXTENSION),
+    campaign("campaign/combined", 6_000, 160).busy(),
     campaign("campaign/long", 54_000, 8).optional(),
 ];
 

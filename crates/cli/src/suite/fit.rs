@@ -30,10 +30,17 @@ pub(super) fn fit(entry: &Entry, probe: &mut Probe) -> Result<String, String> {
     file["name"] = format!("suite-{}", entry.name()).into();
     if probe.system != SYSTEM {
         let options = supported(&file["system"][SYSTEM], probe);
-        file["system"] = json!({ probe.system: options });
-        if !probe.has_action("transfer") {
-            retain(&mut file, "chaos", "/pick", |pick| pick["do"].get("transfer").is_none());
+        let mut refused = vec!["transfer", "snapshot"];
+        refused.retain(|action| !probe.has_action(action));
+        if !options.contains_key(MEMBERS) {
+            refused.extend(["add", "remove", "replace", "members"]);
+            // The spare nodes would all be voters, and small clusters would go untested.
+            if let Some(founders) = file["system"][SYSTEM].get(MEMBERS).cloned() {
+                file["nodes"] = founders;
+            }
         }
+        file["system"] = json!({ probe.system: options });
+        remove_actions(&mut file, &refused);
         retain(&mut file, "start", "/entries/one_of", |count| count.as_u64() <= Some(MAX_INITIAL_ENTRIES));
     }
     Ok(format!("{file:#}\n"))
@@ -46,10 +53,18 @@ pub(crate) fn fitted_options(text: &str, system: &Listed) -> Value {
     options.map(|options| supported(options, &mut Probe::new(system))).unwrap_or_default().into()
 }
 
+/// Removes these actions from `chaos`, and the streams that have no others.
+fn remove_actions(file: &mut Value, actions: &[&str]) {
+    retain(file, "chaos", "/pick", |pick| actions.iter().all(|action| pick["do"].get(action).is_none()));
+    if let Some(streams) = file.get_mut("chaos").and_then(Value::as_array_mut) {
+        streams.retain(|stream| stream["pick"] != json!([]));
+    }
+}
+
 /// Filters the list at `pointer` in each item of a top-level list.
-fn retain(file: &mut Value, field: &str, pointer: &str, keep: fn(&Value) -> bool) {
+fn retain(file: &mut Value, field: &str, pointer: &str, keep: impl Fn(&Value) -> bool) {
     let items = file.get_mut(field).and_then(Value::as_array_mut).into_iter().flatten();
-    items.filter_map(|item| item.pointer_mut(pointer)?.as_array_mut()).for_each(|list| list.retain(keep));
+    items.filter_map(|item| item.pointer_mut(pointer)?.as_array_mut()).for_each(|list| list.retain(&keep));
 }
 
 /// The options and values that the system accepts. Options may depend on each other, so each value is tried

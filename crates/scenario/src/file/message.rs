@@ -104,6 +104,8 @@ pub(crate) enum Kind {
     AppendEntriesReply,
     /// An InstallSnapshot request.
     InstallSnapshot,
+    /// Any other message that the system gives no name.
+    Other,
 }
 
 impl MessagePick {
@@ -134,16 +136,16 @@ impl MessagePick {
 }
 
 impl Kind {
-    /// The name of a kind of message in a file; `None` for messages without a name.
-    pub(crate) fn name(kind: observe::Kind) -> Option<&'static str> {
+    /// The name of a kind of message in a file.
+    pub(crate) fn name(kind: observe::Kind) -> &'static str {
         match kind {
-            observe::Kind::RequestVote => Some("request_vote"),
-            observe::Kind::RequestVoteReply => Some("request_vote_reply"),
-            observe::Kind::AppendEntries => Some("append_entries"),
-            observe::Kind::AppendEntriesReply => Some("append_entries_reply"),
-            observe::Kind::InstallSnapshot => Some("install_snapshot"),
-            observe::Kind::Named(name) => Some(name.text()),
-            observe::Kind::Other => None,
+            observe::Kind::RequestVote => "request_vote",
+            observe::Kind::RequestVoteReply => "request_vote_reply",
+            observe::Kind::AppendEntries => "append_entries",
+            observe::Kind::AppendEntriesReply => "append_entries_reply",
+            observe::Kind::InstallSnapshot => "install_snapshot",
+            observe::Kind::Named(name) => name.text(),
+            observe::Kind::Other => "other",
         }
     }
 
@@ -154,6 +156,7 @@ impl Kind {
             Self::AppendEntries => observe::Kind::AppendEntries,
             Self::AppendEntriesReply => observe::Kind::AppendEntriesReply,
             Self::InstallSnapshot => observe::Kind::InstallSnapshot,
+            Self::Other => observe::Kind::Other,
         }
     }
 }

@@ -21,6 +21,12 @@ impl Act {
                 checker.messages(&timed.pick(), path);
                 checker.time(&path.field("takes"), &timed.takes, 0..=DAY);
             }
+            Self::Straggle(straggle) => {
+                checker.messages(&straggle.filter(), path);
+                if let Some(takes) = &straggle.takes {
+                    checker.time(&path.field("takes"), takes, 0..=DAY);
+                }
+            }
             Self::Request(request) => {
                 checker.hears(request.node, &path.field("node"));
                 checker.wish(request, path);
@@ -43,6 +49,8 @@ impl Act {
             | Self::Isolate(_)
             | Self::Bridge(_)
             | Self::Ring
+            | Self::CutQuorum(_)
+            | Self::Quiet
             | Self::Clog(_)
             | Self::Swizzle(_)
             | Self::Heal
@@ -50,6 +58,7 @@ impl Act {
             | Self::FailDisk(_)
             | Self::FillDisk(_)
             | Self::Damage(_)
+            | Self::ReplaceDisk(_)
             | Self::Release => {}
         }
     }

@@ -11,16 +11,17 @@ const SILENCE: &str = "...";
 /// Returns true if anything in a plan wipes disks.
 pub(super) fn does_wipe(plan: &Plan) -> bool {
     let picks = plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| &pick.act);
-    plan.timeline.iter().map(|act| &act.act).chain(picks).any(|act| matches!(act, Act::Wipe(_)))
+    plan.timeline.iter().map(|act| &act.act).chain(picks).any(|act| matches!(act.bare(), Act::Wipe(_)))
 }
 
 /// One act of the timeline.
 pub(super) fn entry(act: &TimelineAct) -> Json {
     let mut json = object([]);
+    act.id().iter().for_each(|id| json.push("id", Json::text(id)));
     match &act.due {
         Due::At(at) => json.push("at", time(*at)),
-        Due::When(predicate, after) | Due::Whenever(predicate, after) => {
-            json.push("when", Json::text(&predicate.to_string()));
+        Due::When(_, after) | Due::Whenever(_, after) => {
+            act.trigger().iter().for_each(|when| json.push("when", Json::text(&when.to_string())));
             if *after != 0 {
                 json.push("after", time(*after));
             }
@@ -29,10 +30,10 @@ pub(super) fn entry(act: &TimelineAct) -> Json {
     if matches!(act.due, Due::Whenever(..)) {
         json.push("waits", Json::Leaf("false".to_owned()));
     }
-    let silent = act.act == Act::Nothing && act.note.is_none();
+    let silent = *act.act.bare() == Act::Nothing && act.note.is_none();
     let note = act.note.as_deref().or(silent.then_some(SILENCE));
     note.iter().for_each(|note| json.push("note", Json::text(note)));
-    if act.act != Act::Nothing {
+    if *act.act.bare() != Act::Nothing {
         json.push("do", written(&act.act));
     }
     act.lasts.iter().for_each(|lasts| json.push("for", time(*lasts)));
@@ -48,6 +49,7 @@ pub(super) fn chaos(chaos: &Chaos) -> Json {
     match &chaos.pace {
         Strikes::Every(time) => object([("every", spread(time)), picks]),
         Strikes::When(when, after) => {
+            let when = chaos.trigger().unwrap_or_else(|| when.clone().into());
             object([("when", Json::text(&when.to_string())), ("after", spread(after)), picks])
         }
     }

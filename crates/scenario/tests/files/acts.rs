@@ -2,7 +2,8 @@
 
 use whitewater_check::observe::{Kind, MessageName};
 use whitewater_scenario::plan::{
-    Act, Ask, Direction, Due, Interference, MessagePick, Messages, Nth, Order, Plan, Target, Traffic,
+    Act, Ask, Direction, Due, Endpoint, Interference, MessagePick, Messages, Nth, Order, Plan, Straggle,
+    Target, Traffic,
 };
 use whitewater_scenario::scenario::Scenario;
 
@@ -197,4 +198,25 @@ fn an_act_may_have_something_to_say_and_nothing_to_do() {
     let notes: Vec<Option<&str>> = plan.timeline.iter().map(|act| act.note.as_deref()).collect();
     assert_eq!(notes, [Some("The first message is lost."), Some("Somebody leads."), None]);
     assert_eq!((&plan.timeline[1].act, plan.timeline[0].lasts), (&Act::Nothing, Some(2_000 * MS)));
+}
+
+#[test]
+fn straggle_cut_quorum_and_quiet_survive_being_written() {
+    let mut late = Straggle::default();
+    (late.kind, late.to) = (Some(Kind::Other), Target::Leader);
+    (late.takes, late.isolate) = (Some(9 * MS), Some(Endpoint::Receiver));
+    for (text, traffic) in [
+        (r#"{"straggle": {}}"#, Traffic::Straggle(Straggle::default())),
+        (
+            r#"{"straggle": {"kind": "other", "to": "leader", "takes": "9ms", "isolate": "receiver"}}"#,
+            Traffic::Straggle(late),
+        ),
+        (r#"{"cut_quorum": {"node": "leader"}}"#, Traffic::CutQuorum(Target::Leader)),
+        (r#""quiet""#, Traffic::Quiet),
+    ] {
+        let plan = plan(&format!(r#""nodes": 3, "timeline": [{{"at": "1s", "do": {text}, "for": "1s"}}]"#));
+        assert_eq!(plan.timeline[0].act, Act::Traffic(traffic));
+        let written = Scenario::written(&plan, None, "b");
+        assert_eq!(Scenario::parse("a.json", &written).unwrap().plan(1).timeline, plan.timeline);
+    }
 }

@@ -63,7 +63,7 @@ impl Environment {
             self.checks.sent(at, to, brief);
         }
         let (fate, number) = self.network.send(from, to, brief);
-        let (what, delay, way) = match self.interceptor.is_idle() && self.story.is_none() {
+        let (what, delay, way) = match self.interceptor.can_be_skipped() && self.story.is_none() {
             true => undisturbed(fate, brief.kind),
             false => self.disturbed(from, to, brief, fate),
         };

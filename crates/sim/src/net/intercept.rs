@@ -6,6 +6,7 @@
 //! released when the last interception that holds it has ended. A clog also holds messages that arrive while it is in
 //! force. Interceptions do not change the fates of other messages, because each fate is drawn at an address of its own.
 
+use crate::net::stragglers::Stragglers;
 use crate::plan::{Interference, MessagePick};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
@@ -116,6 +117,7 @@ pub(crate) struct Held {
 pub(crate) struct Interceptor {
     inforce: Vec<Interception>,
     clogs: Vec<Clog>,
+    pub stragglers: Stragglers,
     /// The clogs and interceptions that hold the message that was judged last.
     holders: Vec<u32>,
     held: Vec<Held>,
@@ -128,6 +130,7 @@ impl Interceptor {
     pub(crate) fn reset(&mut self) {
         self.inforce.clear();
         self.clogs.clear();
+        self.stragglers.reset();
         self.held.clear();
         self.has_news = false;
     }
@@ -157,6 +160,11 @@ impl Interceptor {
         self.inforce.is_empty() && self.clogs.is_empty()
     }
 
+    /// Returns true if messages can be sent without calling [`Self::judge`].
+    pub(crate) fn can_be_skipped(&self) -> bool {
+        self.is_idle() && !self.stragglers.enabled
+    }
+
     /// Decides what happens to a message that is sent.
     pub(crate) fn judge(&mut self, from: NodeId, to: NodeId, brief: &MessageInfo) -> Judgement {
         let mut judgement = Judgement { held: self.is_clogged(from, to), ..Judgement::default() };
@@ -175,6 +183,14 @@ impl Interceptor {
                 }
                 Interference::Delay(takes) => _ = judgement.takes.get_or_insert(takes),
                 Interference::Duplicate(takes) => _ = judgement.copy.get_or_insert(takes),
+            }
+        }
+        self.stragglers.record(brief.kind);
+        for how in self.stragglers.active.iter_mut().filter_map(|one| one.judge(from, to, brief)) {
+            judgement.dropped |= how == Interference::Drop;
+            if let Interference::Delay(takes) = how {
+                self.has_news = true;
+                judgement.takes.get_or_insert(takes);
             }
         }
         judgement
@@ -202,6 +218,7 @@ impl Interceptor {
     pub(crate) fn severs(&self, from: NodeId, to: NodeId, blocking: Blocking) -> bool {
         self.blocks(from, to)
             || self.inforce.iter().any(|one| one.withholds() && one.affects(from, to, blocking))
+            || self.stragglers.active.iter().any(|one| one.severs(from, to, blocking.votes))
             || self.long_delay(from, to, blocking).is_some()
     }
 
@@ -268,6 +285,7 @@ impl Interceptor {
 
     fn end_those(&mut self, ends: impl Fn(u32) -> bool) -> Vec<Held> {
         self.inforce.retain(|one| !ends(one.id));
+        self.stragglers.active.retain(|one| !ends(one.id));
         self.clogs.retain(|clog| !ends(clog.id));
         self.held.iter_mut().for_each(|held| held.by.retain(|by| !ends(*by)));
         let (released, held) =

@@ -3,3 +3,4 @@
 pub(crate) mod intercept;
 pub(crate) mod network;
 pub(crate) mod payloads;
+pub(crate) mod stragglers;

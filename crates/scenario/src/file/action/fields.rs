@@ -257,7 +257,7 @@ pub(crate) fn traffic(name: &str, whom: plan::Target, direction: plan::Direction
 /// Which messages an act picks.
 pub(crate) fn messages(picked: plan::Messages) -> Json {
     let mut json = object([]);
-    picked.kind.and_then(Kind::name).iter().for_each(|kind| json.push("kind", Json::text(kind)));
+    picked.kind.map(Kind::name).iter().for_each(|kind| json.push("kind", Json::text(kind)));
     for (name, whom) in [("from", picked.from), ("to", picked.to)] {
         if whom != plan::Target::All {
             json.push(name, target(whom));

@@ -5,6 +5,7 @@
 
 mod fields;
 mod members;
+mod straggle;
 
 pub(crate) use fields::{At, Crash, Request, Transfer, Wish};
 pub(crate) use members::Wanted;
@@ -12,6 +13,7 @@ pub(crate) use members::Wanted;
 use crate::file::action::fields::{Drift, Flap, Jump, Partition, Traffic};
 use crate::file::action::fields::{aimed, direction, interference, messages, traffic, wish};
 use crate::file::action::members::{Add, Members, Remove, Replace};
+use crate::file::action::straggle::Straggle;
 use crate::file::draw::Drawing;
 use crate::file::message::{MessagePick, Timed};
 use crate::file::rate::Rate;
@@ -73,6 +75,10 @@ acts! {
     /// Partition the network so that every node reaches a different majority.
     "ring" => Ring,
         r#"{ "at": "1s", "do": "ring", "for": "2s" }"#;
+    /// Partition a majority of the voters from this node. It keeps the other voters, the learners and the
+    /// non-members. In a joint configuration, it loses a majority of either the old or the new voters.
+    "cut_quorum" => CutQuorum(At),
+        r#"{ "at": "1s", "do": { "cut_quorum": { "node": "leader" } }, "for": "1s" }"#;
     /// Hold messages to and from these nodes, and deliver them when the action ends.
     "clog" => Clog(Traffic),
         r#"{ "at": "1s", "do": { "clog": { "node": "leader" } }, "for": "500ms" }"#;
@@ -85,6 +91,10 @@ acts! {
     /// Heal all network partitions.
     "heal" => Heal,
         r#"{ "at": "2s", "do": "heal" }"#;
+    /// Suspend the faults of `chaos`. Its client and admin requests continue, and earlier faults end as
+    /// scheduled. Requires `for`.
+    "quiet" => Quiet,
+        r#"{ "at": "2s", "do": "quiet", "for": "3s" }"#;
     /// Stall disks: fsync does not return.
     "stall_disk" => StallDisk(At),
         r#"{ "at": "1s", "do": { "stall_disk": { "node": "leader" } }, "for": "1s" }"#;
@@ -117,6 +127,10 @@ acts! {
     /// Set the latency of matching messages sent from now on to `takes`.
     "delay" => Delay(Timed),
         r#"{ "at": "0s", "do": { "delay": { "kind": "request_vote", "from": "n2", "nth": 1, "takes": "30ms" } } }"#;
+    /// Delay the next message of one type on each link, and drop its retries: all later messages of that type
+    /// on the link. By default, the type is drawn from those that the system sends.
+    "straggle" => Straggle(Straggle),
+        r#"{ "at": "1s", "do": { "straggle": { "isolate": "receiver" } }, "for": "800ms" }"#;
     /// Duplicate matching messages sent from now on. The copy arrives after `takes`.
     "duplicate" => Duplicate(Timed),
         r#"{ "at": "0s", "do": { "duplicate": { "kind": "append_entries", "to": "n3", "nth": 2, "takes": "9ms" } } }"#;
@@ -155,6 +169,10 @@ acts! {
     /// Replace nodes in one membership change. Requires the system option `members`.
     "replace" => Replace(Replace),
         r#"{ "at": "1s", "do": { "replace": { "node": "n3", "with": "outsider" } } }"#;
+    /// Replace a node's disk as an operator does: remove the node, wipe it, add it as a learner, and promote
+    /// it once it has caught up. Requires the system option `members`.
+    "replace_disk" => ReplaceDisk(At),
+        r#"{ "at": "1s", "do": { "replace_disk": { "node": "n3" } } }"#;
     /// Change the configuration to exactly these voters and learners. Requires the system option `members`.
     "members" => Members(Members),
         r#"{ "at": "1s", "do": { "members": { "voters": ["n1", "n2"], "learners": "n3" } } }"#;
@@ -173,7 +191,7 @@ impl Act {
 
     /// Returns true if the act makes sense only for a limited time, so that it needs `for`.
     pub(crate) fn must_end(&self) -> bool {
-        matches!(self, Self::Swizzle(_) | Self::Flap(_))
+        matches!(self, Self::Swizzle(_) | Self::Flap(_) | Self::Quiet)
     }
 
     /// The target of the act, if it has one.
@@ -220,6 +238,9 @@ impl Act {
             Self::Hold(pick) => pick.act(drawing, &path, plan::Interference::Hold),
             Self::Delay(timed) => timed.resolve(drawing, &path, plan::Interference::Delay),
             Self::Duplicate(timed) => timed.resolve(drawing, &path, plan::Interference::Duplicate),
+            Self::Straggle(straggle) => straggle.resolve(drawing, &path),
+            Self::CutQuorum(at) => plan::Act::Traffic(plan::Traffic::CutQuorum(at.node.0)),
+            Self::Quiet => plan::Act::Traffic(plan::Traffic::Quiet),
             Self::Release => plan::Act::Release,
             Self::Deliver(pick) => plan::Act::Traffic(plan::Traffic::Deliver(pick.resolve(drawing, &path))),
             Self::DeliverCopy(pick) => {
@@ -231,6 +252,7 @@ impl Act {
                 plan::Act::Administer(transfer.asked(), plan::Order::Transfer(transfer.heir()))
             }
             Self::Snapshot(at) => plan::Act::Administer(at.node.0, plan::Order::Snapshot),
+            Self::ReplaceDisk(at) => plan::Act::Administer(at.node.0, plan::Order::ReplaceDisk),
             Self::Add(add) => add.wanted().act(),
             Self::Remove(remove) => remove.wanted().act(),
             Self::Replace(replace) => replace.wanted().act(),
@@ -278,6 +300,8 @@ pub(crate) fn written(act: &plan::Act) -> Json {
             aimed("request", *whom, [("client", number(u64::from(*client))), ("what", wish(*ask))])
         }
         plan::Act::Nothing => Json::text("nothing"),
+        plan::Act::Administer(_, plan::Order::Annotated(_)) => written(act.bare()),
+        plan::Act::Administer(whom, plan::Order::ReplaceDisk) => aimed("replace_disk", *whom, []),
         plan::Act::Administer(whom, plan::Order::Transfer(to)) => {
             aimed("transfer", *whom, [("to", target(*to))])
         }
@@ -292,5 +316,8 @@ pub(crate) fn written(act: &plan::Act) -> Json {
             object([("deliver_copy", messages(*picked))])
         }
         plan::Act::Traffic(plan::Traffic::Heartbeat(whom)) => aimed("heartbeat", *whom, []),
+        plan::Act::Traffic(plan::Traffic::Straggle(late)) => straggle::written(late),
+        plan::Act::Traffic(plan::Traffic::CutQuorum(whom)) => aimed("cut_quorum", *whom, []),
+        plan::Act::Traffic(plan::Traffic::Quiet) => Json::text("quiet"),
     }
 }

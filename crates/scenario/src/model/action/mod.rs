@@ -2,10 +2,14 @@
 //!
 //! [`Act::facts`] and [`Act::describe`] have a row for every act. Everything else reads these rows.
 
+mod annotated;
 mod change;
+mod straggle;
 mod traffic;
 
+pub use annotated::{Annotated, Quantifier};
 pub use change::Change;
+pub use straggle::{Endpoint, Straggle};
 pub use traffic::{Messages, Nth, Traffic};
 
 use crate::model::action::traffic::interference;
@@ -85,6 +89,10 @@ pub enum Order {
     Members(Change),
     /// Take a snapshot now (§7).
     Snapshot,
+    /// Replace the disk of the node: remove it from the cluster, wipe it, and add it again.
+    ReplaceDisk,
+    /// Do another action, which has its own target, under an ID or a general condition.
+    Annotated(Box<Annotated>),
 }
 
 /// What the client of an [`Act::Ask`] asks for.
@@ -301,6 +309,7 @@ impl Act {
     /// The facts about the act. The target can be changed, so that [`Act::aimed_at`] needs no list of its own.
     fn facts(&mut self) -> Facts<'_> {
         match self {
+            Self::Administer(_, Order::Annotated(annotated)) => annotated.act.facts(),
             Self::Crash(target) => lasting(Family::Crash, Some(target)),
             Self::CrashAfterEffects(target, _) => lasting(Family::CrashMidStep, Some(target)),
             Self::Pause(target) => lasting(Family::Pause, Some(target)),
@@ -320,7 +329,11 @@ impl Act {
             Self::Drift(target, _) => lasting(Family::Drift, Some(target)),
             Self::Jump(target, _) => sudden(Family::Jump, Some(target)),
             Self::Timeout(target) => sudden(Family::Timeout, Some(target)),
-            Self::Intercept(..) | Self::Traffic(Traffic::Intercept(..)) => lasting(Family::Intercept, None),
+            Self::Intercept(..) | Self::Traffic(Traffic::Intercept(..) | Traffic::Straggle(_)) => {
+                lasting(Family::Intercept, None)
+            }
+            Self::Traffic(Traffic::CutQuorum(target)) => lasting(Family::Partition, Some(target)),
+            Self::Traffic(Traffic::Quiet) => Facts { can_end: true, ..harmless(None) },
             Self::Restart(target)
             | Self::Resume(target)
             | Self::Request(target, _)
@@ -359,10 +372,10 @@ impl Act {
     /// The messages that the act is about, if it is about messages.
     #[must_use]
     pub fn messages(&self) -> Option<Messages> {
-        if let Self::Intercept(pick, _) = self {
+        if let Self::Intercept(pick, _) = self.bare() {
             return Some(Messages::from(*pick));
         }
-        if let Self::Traffic(traffic) = self { traffic.messages().copied() } else { None }
+        if let Self::Traffic(traffic) = self.bare() { traffic.messages().copied() } else { None }
     }
 
     /// The same act with another target. An act without a target stays as it is.
@@ -423,6 +436,8 @@ impl Act {
                 format!("ask {} to {}", whom(target), change.describe())
             }
             Self::Administer(target, Order::Snapshot) => format!("ask {} to take a snapshot", whom(target)),
+            Self::Administer(target, Order::ReplaceDisk) => format!("replace the disk of {}", whom(target)),
+            Self::Administer(_, Order::Annotated(annotated)) => annotated.act.describe(found),
             Self::Traffic(traffic) => traffic.describe(found),
         }
     }

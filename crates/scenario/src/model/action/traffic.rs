@@ -1,6 +1,6 @@
 //! Acts on what nodes send each other, for which roles or chance decide at the time of the act who is meant.
 
-use crate::model::action::{Interference, MessagePick, Target, aimed};
+use crate::model::action::{Interference, MessagePick, Straggle, Target, aimed};
 use crate::text::{names, span};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
@@ -21,6 +21,12 @@ pub enum Traffic {
     DeliverCopy(Messages),
     /// The interval timers of these nodes run out now, so that a leader sends heartbeats.
     Heartbeat(Target),
+    /// One kind of message is late while its retries are lost.
+    Straggle(Straggle),
+    /// A majority of the voters is partitioned from these nodes, which keep all other nodes.
+    CutQuorum(Target),
+    /// `chaos` injects no new faults. Its client and admin requests continue.
+    Quiet,
 }
 
 /// Which messages an act is about. It can say more than a [`MessagePick`], which names nodes.
@@ -117,7 +123,7 @@ impl Traffic {
     #[must_use]
     pub fn messages(&self) -> Option<&Messages> {
         match self {
-            Self::Halve | Self::Heartbeat(_) => None,
+            Self::Halve | Self::Heartbeat(_) | Self::Straggle(_) | Self::CutQuorum(_) | Self::Quiet => None,
             Self::Intercept(messages, _) | Self::Deliver(messages) | Self::DeliverCopy(messages) => {
                 Some(messages)
             }
@@ -128,7 +134,11 @@ impl Traffic {
     #[must_use]
     pub fn aimed_at(&self, to: impl Fn(Target) -> Option<Target>) -> Option<Self> {
         Some(match self {
-            Self::Halve => Self::Halve,
+            Self::Halve | Self::Quiet => self.clone(),
+            Self::Straggle(late) => {
+                Self::Straggle(Straggle { from: to(late.from)?, to: to(late.to)?, ..*late })
+            }
+            Self::CutQuorum(target) => Self::CutQuorum(to(*target)?),
             Self::Intercept(messages, how) => Self::Intercept(messages.aimed_at(to)?, *how),
             Self::Deliver(messages) => Self::Deliver(messages.aimed_at(to)?),
             Self::DeliverCopy(messages) => Self::DeliverCopy(messages.aimed_at(to)?),
@@ -141,6 +151,11 @@ impl Traffic {
         match self {
             Self::Halve if found == 0 => "partition into two halves".to_owned(),
             Self::Halve => format!("partition into two halves, {} and the rest", names(found)),
+            Self::Straggle(straggle) => straggle.describe(),
+            Self::CutQuorum(target) => {
+                format!("partition {} from a majority of the voters", aimed(*target, found))
+            }
+            Self::Quiet => "suspend random faults".to_owned(),
             Self::Intercept(messages, how) => interference(messages, *how),
             Self::Deliver(messages) => format!("deliver {} now", messages.describe()),
             Self::DeliverCopy(messages) => format!("deliver a copy of {} now", messages.describe()),

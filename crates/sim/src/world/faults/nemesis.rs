@@ -5,8 +5,8 @@
 //! addresses of their own.
 
 use crate::chance::{Key, Keys, Purpose, between};
-use crate::plan::{Act, Chaos, Plan, Strikes};
-use crate::predicate::Aspects;
+use crate::plan::{Act, Chaos, Plan, Strikes, Traffic};
+use crate::predicate::{Aspects, Condition};
 use crate::queue::event::Scheduled;
 use crate::replica::System;
 use crate::world::World;
@@ -34,6 +34,8 @@ pub(crate) struct Nemesis {
     pub wipes: Vec<Wipe>,
     /// How many cuts and interceptions there were.
     ids: u32,
+    /// No faults are injected before this time.
+    quiet_until: Nanos,
     stopped: bool,
 }
 
@@ -43,6 +45,8 @@ struct Stream {
     strikes: u64,
     /// How many strikes were scheduled.
     scheduled: u64,
+    /// The condition that the entry waits for.
+    trigger: Option<Condition>,
     /// Whether the predicate that the entry waits for held at the last check.
     held: bool,
     /// The weight of each pick.
@@ -55,12 +59,9 @@ impl Nemesis {
         let streams = plan.chaos.iter().enumerate().map(|(number, chaos)| {
             let key = keys.key(Purpose::Nemesis, number as u64);
             let weights = chaos.pick.iter().map(|pick| pick.weight).collect();
-            Stream { key, strikes: 0, scheduled: 0, held: false, weights }
+            Stream { key, strikes: 0, scheduled: 0, trigger: chaos.trigger(), held: false, weights }
         });
-        let reads = plan.chaos.iter().map(|chaos| match &chaos.pace {
-            Strikes::When(predicate, _) => predicate.reads(),
-            Strikes::Every(_) => Aspects::NOTHING,
-        });
+        let reads = plan.chaos.iter().filter_map(Chaos::trigger).map(|when| when.reads());
         Self {
             reads: reads.fold(Aspects::NOTHING, |all, reads| all | reads),
             streams: streams.collect(),
@@ -68,6 +69,7 @@ impl Nemesis {
             drifting: 0,
             wipes: Vec::new(),
             ids: 0,
+            quiet_until: 0,
             stopped: false,
         }
     }
@@ -87,6 +89,11 @@ impl Nemesis {
         self.ids
     }
 
+    /// Suspends faults until at least this time.
+    pub(crate) fn suspend(&mut self, until: Nanos) {
+        self.quiet_until = self.quiet_until.max(until);
+    }
+
     /// Stops all strikes.
     pub(crate) fn stop(&mut self) {
         self.stopped = true;
@@ -94,8 +101,13 @@ impl Nemesis {
 }
 
 impl<S: System> World<S> {
-    /// Schedules the first strike of each entry of `chaos` that does not wait for a predicate.
+    /// Schedules the first strike of each entry of `chaos` that does not wait for a predicate, and starts
+    /// recording the kinds of messages if an action needs them.
     pub(crate) fn schedule_chaos(&mut self) {
+        let picks = self.plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| &pick.act);
+        let mut actions = self.plan.timeline.iter().map(|entry| &entry.act).chain(picks);
+        self.environment.interceptor.stragglers.enabled =
+            actions.any(|action| matches!(action, Act::Traffic(Traffic::Straggle(_))));
         for number in 0..self.plan.chaos.len() {
             if matches!(self.plan.chaos[number].pace, Strikes::Every(_)) {
                 self.schedule_strike(number);
@@ -109,7 +121,7 @@ impl<S: System> World<S> {
             return;
         }
         for number in 0..self.plan.chaos.len() {
-            let Strikes::When(predicate, _) = &self.plan.chaos[number].pace else { continue };
+            let Some(predicate) = &self.nemesis.streams[number].trigger else { continue };
             let holds = predicate.holds(&self.view());
             let held = std::mem::replace(&mut self.nemesis.streams[number].held, holds);
             if holds && !held {
@@ -137,7 +149,8 @@ impl<S: System> World<S> {
             let pick = pick[which].clone();
             let lasts = pick.lasts.map(|lasts| lasts.sample((key.draw2(nth, HOW_LONG) >> 32) as u32));
             let whom = key.subkey(nth << 2 | WHOM);
-            if self.is_survivable(&pick.act, whom) {
+            let is_suspended = self.environment.now < self.nemesis.quiet_until && pick.act.does_harm();
+            if !is_suspended && self.is_survivable(&pick.act, whom) {
                 self.perform(&pick.act, lasts, whom);
             }
         }

@@ -4,8 +4,8 @@
 //! says so. An act whose target is a role waits until a node has that role.
 
 use crate::chance::{Key, Keys, Purpose};
-use crate::plan::{Act, Due, Plan};
-use crate::predicate::Aspects;
+use crate::plan::{Act, Due, Plan, Traffic};
+use crate::predicate::{Aspects, Condition};
 use crate::queue::event::Scheduled;
 use crate::record::trace::What;
 use crate::replica::System;
@@ -33,6 +33,8 @@ enum Progress {
 pub(crate) struct Timeline {
     key: Key,
     progress: Vec<Progress>,
+    /// The condition that each action waits for.
+    triggers: Vec<Option<Condition>>,
     /// How many acts wait for something that any step may change.
     restless: usize,
     /// How to undo the acts that stay in force when the cluster settles.
@@ -43,15 +45,12 @@ impl Timeline {
     /// The timeline of a run.
     pub(crate) fn new(plan: &Plan, keys: &Keys) -> Self {
         let key = keys.key(Purpose::Timeline, 0);
-        let mut timeline = Self {
-            key,
-            progress: vec![Progress::Ahead; plan.timeline.len()],
-            restless: 0,
-            standing: Vec::new(),
-        };
-        for number in 0..plan.timeline.len() {
-            if number == 0 || matches!(plan.timeline[number].due, Due::Whenever(..)) {
-                timeline.arm(plan, number);
+        let triggers: Vec<_> = plan.actions().map(crate::plan::TimelineAct::trigger).collect();
+        let progress = vec![Progress::Ahead; triggers.len()];
+        let mut timeline = Self { key, progress, triggers, restless: 0, standing: Vec::new() };
+        for (number, entry) in plan.actions().enumerate() {
+            if number == 0 || matches!(entry.due, Due::Whenever(..)) {
+                timeline.arm(number);
             }
         }
         timeline
@@ -80,16 +79,17 @@ impl Timeline {
     /// Why an act was not done.
     fn lacks(&self, plan: &Plan, place: usize) -> String {
         let is_next = place == 0 || self.progress[place - 1] == Progress::Done;
+        let predicate = self.triggers[place].as_ref().map(Condition::to_string).unwrap_or_default();
         match (&plan.timeline[place].due, self.progress[place]) {
             (_, Progress::Waiting) if matches!(plan.timeline[place].act, Act::Administer(..)) => {
                 "no node could take the request, or there was nothing to change".to_owned()
             }
             (_, Progress::Waiting) => "no node or message matched its target".to_owned(),
-            (Due::When(predicate, _) | Due::Whenever(predicate, _), Progress::Armed) => {
+            (Due::When(..) | Due::Whenever(..), Progress::Armed) => {
                 format!("it was still waiting for `{predicate}` at the end of `run_for`")
             }
             (Due::When(..), _) if !is_next => format!("it was waiting for action {place}"),
-            (Due::When(predicate, after) | Due::Whenever(predicate, after), _) => {
+            (Due::When(_, after) | Due::Whenever(_, after), _) => {
                 format!("it was due {} after `{predicate}`, past the end of `run_for`", span(*after))
             }
             (Due::At(time), _) => format!("it was due at {}, past the end of `run_for`", span(*time)),
@@ -97,8 +97,8 @@ impl Timeline {
     }
 
     /// Lets an act with a predicate wait for it.
-    fn arm(&mut self, plan: &Plan, number: usize) {
-        if plan.timeline[number].due.condition().is_some() {
+    fn arm(&mut self, number: usize) {
+        if self.triggers[number].is_some() {
             self.set(number, Progress::Armed);
         }
     }
@@ -107,7 +107,7 @@ impl Timeline {
     fn done(&mut self, plan: &Plan, number: usize) {
         self.set(number, Progress::Done);
         if plan.timeline.get(number + 1).is_some_and(|act| matches!(act.due, Due::When(..))) {
-            self.arm(plan, number + 1);
+            self.arm(number + 1);
         }
     }
 
@@ -156,8 +156,8 @@ impl<S: System> World<S> {
     }
 
     fn watch_armed(&mut self, number: usize) {
-        let Some((predicate, after)) = self.plan.timeline[number].due.condition() else { return };
-        if predicate.holds(&self.view()) {
+        let Some((_, after)) = self.plan.timeline[number].due.condition() else { return };
+        if self.timeline.triggers[number].as_ref().is_some_and(|when| when.holds(&self.view())) {
             self.timeline.set(number, Progress::Ahead);
             self.environment.schedule(after, Scheduled::Act(number as u32));
         }
@@ -167,6 +167,7 @@ impl<S: System> World<S> {
         let luck = self.timeline.key.subkey(number as u64);
         let act = &self.plan.timeline[number].act;
         let fits = match act.target() {
+            Some(_) if matches!(act, Act::Traffic(Traffic::CutQuorum(_))) => self.can_be_directed(act, luck),
             Some(target) => self.pick(target, luck).is_some() && self.can_be_asked_for(act),
             None => matches!(act, Act::Traffic(_)) && self.can_be_directed(act, luck),
         };

@@ -1,0 +1,63 @@
+//! The parts of a scenario for which a plan has no field: IDs of timeline entries, and conditions that a
+//! `Predicate` cannot represent. They are attached to actions, so they stay with them when a plan is edited.
+
+use crate::model::action::{Act, Order, Target};
+use crate::predicate::Condition;
+
+/// An action with its annotations. [`Act::bare`] gives the action, and methods of the plan give the rest.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Annotated {
+    pub(crate) act: Act,
+    /// The name by which conditions refer to the action.
+    pub(crate) id: Option<String>,
+    /// Replaces the predicate that the timeline entry or the `chaos` entry waits for.
+    pub(crate) when: Option<Condition>,
+    /// An expectation. The timeline entry that carries it is not an action, and has no number.
+    pub(crate) expect: Option<(Quantifier, Condition)>,
+}
+
+/// When a condition is expected to hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Quantifier {
+    /// At the end of the run.
+    Finally,
+    /// After some step; over many seeds, in at least one run.
+    Sometimes,
+    /// After no step.
+    Never,
+}
+
+impl Quantifier {
+    /// The keyword in a scenario file.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Finally => "finally",
+            Self::Sometimes => "sometimes",
+            Self::Never => "never",
+        }
+    }
+}
+
+impl Annotated {
+    /// The action for a plan. It is wrapped only if it has an annotation.
+    pub(crate) fn into_act(self) -> Act {
+        if self.id.is_none() && self.when.is_none() && self.expect.is_none() {
+            return self.act;
+        }
+        Act::Administer(Target::All, Order::Annotated(Box::new(self)))
+    }
+}
+
+impl Act {
+    /// The action without its annotations. Match on this to find out what an action of a plan does.
+    #[must_use]
+    pub fn bare(&self) -> &Self {
+        self.annotated().map_or(self, |annotated| &annotated.act)
+    }
+
+    pub(crate) fn annotated(&self) -> Option<&Annotated> {
+        if let Self::Administer(_, Order::Annotated(annotated)) = self { Some(annotated) } else { None }
+    }
+}
