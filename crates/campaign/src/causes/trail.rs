@@ -9,6 +9,7 @@ use crate::causes::steps::causes;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
+use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, What};
 
 /// Every event that can begin a step, and its word.
@@ -38,6 +39,15 @@ pub(crate) const EXPECTATION: &str = "expectation";
 const EXPECTATIONS: [&str; 6] =
     ["violates", "leader_within", "committed_at_least", "finally", "sometimes", "never"];
 
+/// The stalls that form a kind of failure each, with the only word of their trails.
+const STALLS: [(Stall, &str); 5] = [
+    (Stall::Joint, "joint_consensus"),
+    (Stall::Change, "membership_change"),
+    (Stall::Transfer, "transfer"),
+    (Stall::Read, "read"),
+    (Stall::CatchUp, "catch_up"),
+];
+
 /// The trail of the unmet expectation with this text.
 pub(crate) fn of_expectation(text: &str) -> Vec<&'static str> {
     let kind = EXPECTATIONS.into_iter().find(|kind| text.starts_with(&kind.replace('_', " ")));
@@ -45,13 +55,20 @@ pub(crate) fn of_expectation(text: &str) -> Vec<&'static str> {
 }
 
 /// The trail of a finding, latest first. It is empty for properties that are not about a single step, such as the
-/// answers that clients get or missing progress.
+/// answers that clients get or a cluster that does not recover. For another stall it names what was stuck.
 #[must_use]
 pub fn trail(trace: &[Record], finding: &Finding) -> Vec<&'static str> {
     use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress, StepsDownInTime};
+    if finding.property == Progress {
+        return STALLS
+            .into_iter()
+            .filter(|(stall, _)| *stall == Stall::of(finding))
+            .map(|(_, word)| word)
+            .collect();
+    }
     let is_of_none = matches!(
         finding.property,
-        AcknowledgedMeansKept | FreshReads | Linearizability | LogOrder | Progress | StepsDownInTime
+        AcknowledgedMeansKept | FreshReads | Linearizability | LogOrder | StepsDownInTime
     );
     if is_of_none { Vec::new() } else { trail_of_step(trace, finding.at.step) }
 }
@@ -76,6 +93,7 @@ pub fn known(text: &str) -> Option<&'static str> {
         .map(|(_, word)| word)
         .chain([EXPECTATION])
         .chain(EXPECTATIONS)
+        .chain(STALLS.map(|(_, word)| word))
         .find(|word| *word == text)
 }
 
@@ -128,6 +146,15 @@ mod tests {
         use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress};
         for property in [AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress] {
             assert_eq!(trail_of(property), [""; 0], "{property}");
+        }
+    }
+
+    #[test]
+    fn each_kind_of_stall_has_its_own_trail() {
+        for (stall, word) in STALLS {
+            let facts = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
+            let finding = Finding { property: Property::Progress, at: At::default(), facts };
+            assert_eq!((trail(&[], &finding), known(word)), (vec![word], Some(word)));
         }
     }
 

@@ -9,7 +9,7 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_sim::ladder::encode;
-use whitewater_sim::plan::{Expect, Plan};
+use whitewater_sim::plan::Plan;
 use whitewater_sim::run::Settings;
 use whitewater_sim::scenario::Scenario;
 use whitewater_sim::scenario::found::{Found, ShrunkFrom};
@@ -44,10 +44,7 @@ pub fn capsule(
 /// The plan with a fixed seed, without the expectations that apply to many seeds together.
 #[must_use]
 pub fn single_run(plan: &Plan) -> Plan {
-    let is_pooled =
-        |expect: &Expect| plan.free && matches!(expect, Expect::Sometimes(_) | Expect::Measured { .. });
-    let expect = plan.expect.iter().filter(|expect| !is_pooled(expect)).cloned().collect();
-    Plan { expect, free: false, drawn: Vec::new(), ..plan.clone() }
+    Plan { free: false, drawn: Vec::new(), ..plan.clone().without_pooled_expectations() }
 }
 
 /// Returns the text of a capsule for a plan that was shrunk from another run. It runs the plan once more for that.

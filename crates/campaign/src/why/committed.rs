@@ -27,8 +27,13 @@ impl Slice<'_> {
         let frame = film.frame(node, moment);
         let Some(held) = film.entry(node, index, moment) else { return };
         let Some((place, event)) = film.event(node, moment) else { return };
+        let earlier = film.frame(node, film.before(place));
         match (frame.role, event.what) {
             (Role::Leader, _) => self.counted(node, index, held, moment, place),
+            // A leader steps down in the step that commits its own removal.
+            _ if earlier.up && (earlier.role, earlier.term) == (Role::Leader, frame.term) => {
+                self.counted(node, index, held, moment, place);
+            }
             (Role::Follower | Role::Candidate, What::Received(kind)) if Administered::of(event).is_none() => {
                 self.learnt(node, index, held, place, kind);
             }
@@ -72,12 +77,13 @@ impl Slice<'_> {
         let older = newest.is_some_and(|newest| newest.term != term);
         let what = entry(index, held);
         let members = self.members(node, moment, copies);
-        let tally = self.tally("replicas", members, copies);
-        self.outdated_configuration(node, moment);
+        let tally = self.tally("replicas", (node, moment), copies);
+        self.counted_in(node, moment, copies);
         if !self.tells_acknowledgements() && self.has_heard(node, moment) {
             self.tell_of(90, place, "§5.3", (Topic::Commit, format!("{node} commits {what}")));
         } else if !members.has_quorum(copies) {
             self.stale_ack(node, index, copies, moment);
+            self.short_acks(node, index, &acknowledged, place);
             let rest = self.trigger(node, moment);
             let text = (Topic::Commit, format!("{node} commits {what} {tally}{rest}"));
             self.accuse_at(place, "§5.3", text);
@@ -103,6 +109,28 @@ impl Slice<'_> {
             }
         }
         self.ask(Claim::Led(node, term));
+    }
+
+    /// Reports the latest ack below `index` that a leader received while its own log already reached that
+    /// index. The leader may have counted it as a copy.
+    fn short_acks(&mut self, node: NodeId, index: Index, acks: &[Acknowledged], place: usize) {
+        let short = self.records(0, place + 1).rfind(|(_, record)| {
+            let is_short = acks.iter().any(|ack| ack.by == record.peer && ack.index < index);
+            record.node == node
+                && record.what == What::Received(Kind::AppendEntriesReply)
+                && is_short
+                && record.granted() == Some(true)
+        });
+        let Some((arrival, ack)) = short else { return };
+        let last = self.film.frame(node, self.film.before(arrival)).last_index;
+        if last >= index {
+            let text = format!(
+                "{node} receives {}'s {}, which does not cover entry {index}; its own last index is {last}",
+                ack.peer,
+                message(ack)
+            );
+            self.tell_of(110, arrival, "", (Topic::Start, text));
+        }
     }
 
     /// Reports the last ack of the index from an earlier term that a leader received from a node outside `copies`.
@@ -254,7 +282,7 @@ impl Slice<'_> {
                 format!(
                     "{node} commits {} before its own copy is durable, {}",
                     entry(index, held),
-                    self.tally("replicas", members, copies & !node.bit())
+                    self.tally("replicas", (node, moment), copies & !node.bit())
                 ),
             );
             self.write_during_fsync(place, index);

@@ -32,8 +32,9 @@ impl Slice<'_> {
         let told = self.tells_votes(moment);
         let without = self.without(node, moment);
         let members = self.members(node, moment, voters);
-        let tally = self.tally("votes", members, voters);
-        self.outdated_configuration(node, moment);
+        let tally = self.tally("votes", (node, moment), voters);
+        self.counted_in(node, moment, voters);
+        self.candidacy(node, term);
         if (told || self.at_once(node, term, moment)) && !members.has_quorum(voters) {
             let odd = if ballot.odd.is_empty() {
                 String::new()
@@ -248,7 +249,10 @@ impl Slice<'_> {
     fn forgot(&mut self, voter: NodeId, term: Term, vote: (NodeId, usize), second: usize) -> bool {
         let (candidate, first) = vote;
         let (from, to) = (self.film.before(first), self.film.after(second));
-        if self.takes_back(voter, term, from, to) || self.falls(voter, from, to) {
+        if self.disk_loss(voter, first, second, &format!("its vote in term {term}"))
+            || self.takes_back(voter, term, from, to)
+            || self.falls(voter, from, to)
+        {
             return true;
         }
         let crash = self

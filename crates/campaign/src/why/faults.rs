@@ -25,6 +25,8 @@ impl Slice<'_> {
             let is_own =
                 |told: &&Told| told.line.at.node == node && self.record(told.place).what != What::Settling;
             let own: Vec<usize> = lines.iter().filter(is_own).map(|told| told.place).collect();
+            let earliest = lines.iter().find(is_own);
+            earliest.into_iter().for_each(|told| self.earlier_faults(told));
             own.windows(2).for_each(|pair| self.faults_between(node, pair[0], pair[1]));
             if let (Some(&first), Some(&last)) = (own.first(), own.last()) {
                 if self.record(first).what == What::Started {
@@ -53,6 +55,32 @@ impl Slice<'_> {
         for (state, word) in [(DiskState::Wiped, "wiped"), (DiskState::Damaged, "corrupted")] {
             let place = self.last_record(node, What::Disk(state), from, to);
             place.into_iter().for_each(|place| self.fault(place, format!("{node}'s disk is {word}")));
+        }
+    }
+
+    /// Returns true, and reports it, if a node's disk was wiped in a range of the trace. The node `loses`
+    /// durable state through no fault of its own.
+    pub(super) fn disk_loss(&mut self, node: NodeId, from: usize, to: usize, loses: &str) -> bool {
+        let Some(wipe) = self.last_record(node, What::Disk(DiskState::Wiped), from, to) else { return false };
+        let text =
+            format!("{node}'s disk is wiped, including {loses}; Raft assumes that durable state survives");
+        self.tell_of(200, wipe, "", (Topic::Crash, text));
+        self.restart(node, to);
+        true
+    }
+
+    /// Adds the last wipe of a node before its first line, and a restart shortly before a blamed step.
+    fn earlier_faults(&mut self, first: &Told) {
+        let node = first.line.at.node;
+        if let Some(wipe) = self.last_record(node, What::Disk(DiskState::Wiped), 0, first.place) {
+            self.fault(wipe, format!("{node}'s disk is wiped"));
+        }
+        let is_recent = |start| first.line.at.time - self.record(start).time < self.film.patience();
+        if first.line.broken
+            && self.timed
+            && self.last_record(node, What::Started, 0, first.place).is_some_and(is_recent)
+        {
+            self.restart(node, first.place);
         }
     }
 

@@ -1,7 +1,9 @@
 //! Turns nodes, entries and numbers into text.
 
+use crate::recording::tape::is_granted;
 use std::cmp::Ordering;
 use std::fmt::Display;
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
 use whitewater_sim::administered::Administered;
@@ -31,6 +33,20 @@ pub(super) fn members(set: u64) -> impl Iterator<Item = NodeId> {
 /// A set of nodes for use in parentheses, such as `n1, n3`.
 pub(super) fn commas(set: u64) -> String {
     members(set).map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+/// Why these nodes are not a quorum, such as `1 of 3 voters, n4 not voting`.
+pub(super) fn shortfall(members: Membership, agreed: u64) -> String {
+    let share = |set: u64| format!("{} of {}", (agreed & set).count_ones(), set.count_ones());
+    let (old, new) = (members.outgoing, members.voters);
+    let counts = match members.is_joint() {
+        true => format!("{} old voters, {} new, {} combined", share(old), share(new), share(old | new)),
+        false => format!("{} voters", share(new)),
+    };
+    match agreed & !(old | new) {
+        0 => counts,
+        others => format!("{counts}, {} not voting", nodes(others)),
+    }
 }
 
 /// An entry, such as `entry 2 (term 3)`.
@@ -103,7 +119,8 @@ pub(super) fn message(record: &Record) -> String {
         }
         Some(Payload::InstallSnapshot { piece: 0, .. }) => format!(", index {last}"),
         Some(Payload::InstallSnapshot { piece, .. }) => format!(", index {last}, chunk {piece}"),
-        _ => record.granted().map_or("", |yes| if yes { ", granted" } else { ", rejected" }).to_owned(),
+        _ if is_granted(record) => ", granted".to_owned(),
+        _ => record.granted().map_or("", |_| ", rejected").to_owned(),
     };
     format!("{} (term {term}{fields})", kind(record))
 }

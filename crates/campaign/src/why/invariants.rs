@@ -23,8 +23,11 @@ impl Slice<'_> {
             _ => finding.at,
         };
         let is_mentioned = self.lines_of(at.step).next().is_some();
-        let has_blame = self.told.iter().any(|told| told.line.broken);
+        let has_blame = self.has_blame();
         if self.lines_of(at.step).any(|told| told.line.broken) || !main && has_blame && !is_mentioned {
+            return;
+        }
+        if self.feature_violation(finding) {
             return;
         }
         let Some((place, _)) = self.film.tape().event(at.step) else { return };
@@ -43,7 +46,7 @@ impl Slice<'_> {
             self.premature_message(place)
                 .into_iter()
                 .for_each(|text| self.tell_of(150, place, section, text));
-        } else if let Some(fact) = finding.facts.last() {
+        } else if let Some(fact) = finding.facts.last().filter(|fact| fact.at.step == at.step) {
             self.tell_of(150, place, section, fact.text.clone());
         }
     }
@@ -129,6 +132,7 @@ impl Slice<'_> {
                     );
                 }
                 let members = self.film.frame(node, self.film.end_of(at.step, node)).members;
+                self.configured.push((node, self.film.end_of(at.step, node)));
                 self.all().for_each(|peer| self.down(peer, self.film.end_of(at.step, node)));
                 let heard = match since & !node.bit() {
                     0 => "no other node".to_owned(),
@@ -142,10 +146,11 @@ impl Slice<'_> {
             }
             (LeadsWithLog { term, last }, HandsOver { to, matches }) => {
                 self.ask(Claim::Led(node, term));
-                format!(
+                let text = format!(
                     "{node} sends TimeoutNow to transfer target {to} before it has caught up \
                  (matchIndex {matches}, last index {last})"
-                )
+                );
+                return Some((Topic::Transfer, text));
             }
             (_, StandsForOldLeader { term, leader, of }) => {
                 let text = format!(

@@ -85,7 +85,7 @@ impl Slice<'_> {
             .find(|(_, record)| record.node == node && record.what == wiped);
         let before = film.stored(node, index, moment.saturating_sub(1));
         if let Some((place, _)) = wiped {
-            self.tell_of(112, place, "", format!("{node}'s disk is wiped, including {what}"));
+            self.disk_loss(node, place, until, &what);
         } else if film.stored(node, index, back) == Some(held) {
             if let Some(start) = starts {
                 let now = in_place(index, film.entry(node, index, start));

@@ -15,7 +15,7 @@
 //! | a node handled an AppendEntries | `received` |
 //! | a node applied an entry, a client was answered | `applied`, `clients`, `reads` |
 //! | a node sent what it had not persisted | `persistence` |
-//! | a node used a configuration | `configuration` |
+//! | a configuration, transfer, pre-vote or lease mattered | `features` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress | `stalled`, `unelected`, `removed` |
@@ -27,10 +27,10 @@
 mod applied;
 mod clients;
 mod committed;
-mod configuration;
 mod elections;
 mod entry_origin;
 mod faults;
+mod features;
 mod format;
 mod invariants;
 mod lost;

@@ -1,15 +1,12 @@
 //! Explains a read that a node served from its own state (§8, thesis §6.4): whether the node could know that the
 //! state was current, through a quorum or a lease.
 
-use crate::recording::Moment;
-use crate::recording::tape::{arrived, left};
-use crate::why::format::{message, millis, role};
+use crate::recording::tape::arrived;
+use crate::why::format::{message, millis, occasion};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
-use whitewater_check::property::Property;
-use whitewater_check::types::{Command, NodeId, Term};
+use whitewater_check::types::{Command, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
-use whitewater_sim::scene::Leases;
 use whitewater_sim::trace::{Record, What};
 
 /// A reply that confirms a leader.
@@ -28,6 +25,7 @@ impl Slice<'_> {
         let before = film.before(place);
         let frame = film.frame(node, before);
         let text = format!("{node} serves read {command}{} at index {index}", self.operation(command));
+        let received = self.read_arrival(command, place);
         // It may have committed its first entry and replied in one step.
         let has_committed = [before, film.end_of(reply.step, node)].into_iter().any(|moment| {
             film.term_at(node, film.frame(node, moment).commit_index, moment) == Some(frame.term)
@@ -36,11 +34,12 @@ impl Slice<'_> {
             self.ask(Claim::Led(node, frame.term));
         }
         if frame.role != Role::Leader {
-            self.accuse_at(place, "§8", (Topic::Read, format!("{text} locally, as a {}", role(frame.role))));
+            self.read_as_follower(received, place, &text);
         } else if has_committed {
             self.read_as_leader(command, place, text);
         } else {
-            let confirmed = if self.is_confirmed(command, place) { "" } else { ", with no quorum check and" };
+            let confirmed =
+                if self.is_confirmed(received, place) { "" } else { ", with no quorum check and" };
             let text = format!("{text}{confirmed} before committing any entry in term {}", frame.term);
             self.accuse_at(place, "§8", (Topic::Read, text));
         }
@@ -57,94 +56,116 @@ impl Slice<'_> {
         if self.record(received).step != step {
             self.tell_of(104, received, "", format!("{node} receives read {command}"));
         }
-        if !self.is_confirmed(command, place) {
-            self.last_quorum(place, received);
-            return self.unconfirmed(place, term, before, text);
+        self.configured.push((node, before));
+        let known = self.film.frame(node, self.film.before(received)).commit_index;
+        let index = self.record(place).event().log_index();
+        if index < known {
+            let text = format!("{text}, although its commitIndex was {known} when the read arrived");
+            return self.accuse_at(place, "thesis §6.4", (Topic::Read, text));
         }
-        for Confirmation { by, arrived, .. } in self.confirmations(received, place) {
+        if self.film.term_at(node, index, before).unwrap_or(0) < term
+            && index < self.film.frame(node, self.film.end_of(step, node)).commit_index
+        {
+            let text = format!("{text}, which precedes its first entry of term {term}");
+            return self.accuse_at(place, "thesis §6.4", (Topic::Read, text));
+        }
+        if !self.is_confirmed(received, place) {
+            let renewed = self.last_quorum(place, received);
+            self.partial_quorum(renewed.unwrap_or(0), place);
+            // A lease read does not wait. One that a reply releases relied on that reply.
+            let event = self.film.tape().event(step).filter(|(_, event)| arrived(event.what).is_some());
+            let is_stale = self.all().any(|other| self.highest_commit(other, received) > index);
+            if let Some((_, reply)) = event.filter(|_| is_stale) {
+                let text = format!(
+                    "{text}{}, before a quorum has answered any message sent after the read arrived",
+                    occasion(reply)
+                );
+                return self.accuse_at(place, "thesis §6.4", (Topic::Read, text));
+            }
+            if self.false_confirmations(renewed.unwrap_or(received), place, term) {
+                return self.tell_of(125, place, "", (Topic::Read, text));
+            }
+            return self.unconfirmed(place, renewed, &text);
+        }
+        self.false_confirmations(received, place, term);
+        self.tell_of(125, place, "§8", (Topic::Read, text + " after a quorum check"));
+    }
+
+    /// Returns true, and blames it, if a node in a later term confirmed the leader of `term`.
+    fn false_confirmations(&mut self, since: usize, place: usize, term: Term) -> bool {
+        let node = self.record(place).node;
+        for Confirmation { by, arrived, .. } in self.confirmations(since, place) {
             let Some(sent) = self.film.tape().sender(arrived) else { continue };
             let own = self.film.frame(by, self.film.before(sent)).term;
-            if own > term {
+            let event = self.film.tape().event(self.record(sent).step);
+            let is_direct =
+                event.is_some_and(|(_, event)| event.peer == node && event.event().message().is_some());
+            if own > term && is_direct && self.record(sent).granted() != Some(false) {
                 let text = format!(
                     "{by} confirms {node} as leader with a {}, although it is in term {own}",
                     message(self.record(sent))
                 );
-                self.tell_of(125, sent, "§5.1", text);
+                self.accuse_at(sent, "§5.1", text);
+                return true;
             }
         }
-        self.tell_of(125, place, "§8", (Topic::Read, text + " after a quorum check"));
+        false
     }
 
-    /// A leader served a read without a quorum. A lease allows that as long as there is no newer leader. If there
-    /// is one, the lease was too long, unless a voter did not wait for its end or the clocks drifted too much.
-    fn unconfirmed(&mut self, place: usize, term: Term, moment: Moment, text: String) {
-        let is_replaced = self.leaders(moment).into_iter().any(|(_, other)| other > term);
-        let mut early = self.verdict.early.iter().map(|early| early.finding.property);
-        let voted_early = early.any(|property| property == Property::StaysWithLeader);
-        let lease = "thesis §6.4.1";
-        let with = |rest: &str| (Topic::Read, format!("{text} {rest}"));
-        match self.film.leases() {
-            Leases::Off => {
-                return self.accuse_at(place, "§8", with("without confirming its leadership with a quorum"));
-            }
-            Leases::Outrun if is_replaced => {
-                self.tell_of(
-                    125,
-                    place,
-                    lease,
-                    with("with no quorum check; clock drift exceeds what its lease allows"),
-                );
-            }
-            Leases::Sound if is_replaced && !voted_early => {
-                let timeout = millis(self.film.patience());
-                let rest = format!(
-                    "with no quorum check, although its lease must have ended (min election \
-                 timeout {timeout})"
-                );
-                self.accuse_at(place, lease, with(&rest));
-            }
-            Leases::Sound | Leases::Outrun => {
-                self.tell_of(125, place, lease, with("with no quorum check (leases are on)"))
-            }
-        }
-        self.timed = true;
-        let node = self.record(place).node;
-        let transfers = |record: &Record| {
-            (record.node, Term::from(record.term)) == (node, term)
-                && left(record.what).is_some_and(|(kind, _)| kind.name() == "TimeoutNow")
-        };
-        if let Some((sent, record)) = self.records(0, place).rfind(|(_, record)| transfers(record)) {
-            self.tell_of(
-                122,
-                sent,
-                "",
-                format!("{node} sends TimeoutNow to transfer leadership to {}", record.peer),
-            );
+    /// The highest commitIndex that a node has had before a position of the trace.
+    pub(super) fn highest_commit(&self, node: NodeId, place: usize) -> Index {
+        let until = self.film.before(place);
+        let frames = self.film.reel(node).frames.iter().take_while(|(since, _)| *since <= until);
+        frames.map(|(_, frame)| frame.commit_index).max().unwrap_or(0)
+    }
+
+    /// Reports the replies to messages sent after `since`, if there are any but they are not a quorum.
+    fn partial_quorum(&mut self, since: usize, place: usize) {
+        let (node, moment) = (self.record(place).node, self.film.before(place));
+        let mut replies = self.confirmations(since, place);
+        replies.retain(|reply| {
+            reply.requested.is_some_and(|sent| self.record(sent).step > self.record(since).step)
+        });
+        let heard = replies.iter().fold(node.bit(), |set, reply| set | reply.by.bit());
+        if let Some(last) = replies.last().filter(|_| !self.members(node, moment, heard).has_quorum(heard)) {
+            let tally = self.tally("confirmations", (node, moment), heard);
+            let text = format!("{node} hears from {}, which leaves it {tally}", last.by);
+            self.tell_of(123, last.arrived, "", (Topic::Configuration, text));
         }
     }
 
     /// Reports the newest quorum of replies that a leader had when it served the read that it `received`.
-    fn last_quorum(&mut self, place: usize, received: usize) {
+    /// Returns the position at which it sent the oldest message that they answer.
+    fn last_quorum(&mut self, place: usize, received: usize) -> Option<usize> {
         let node = self.record(place).node;
         let members = self.film.frame(node, self.film.before(place)).members;
         let mut heard = node.bit();
-        let last = self.confirmations(0, place).into_iter().rev().find(|reply| {
+        let mut replies = self.confirmations(0, place);
+        if let Some(&Confirmation { by, requested: Some(sent), arrived }) = replies.last()
+            && sent < received
+            && received < arrived
+        {
+            let text = format!(
+                "{node} receives {by}'s reply to a message sent in step {}, before the read arrived",
+                self.record(sent).step
+            );
+            self.tell_of(122, arrived, "", (Topic::Start, text));
+        }
+        replies.sort_by_key(|reply| reply.requested.unwrap_or(reply.arrived));
+        let Confirmation { by, requested, arrived } = replies.into_iter().rev().find(|reply| {
             heard |= reply.by.bit();
             members.has_quorum(heard)
-        });
-        let Some(Confirmation { by, requested, arrived }) = last else { return };
+        })?;
         let age = |sent| millis(self.record(arrived).time - self.record(sent).time);
         let text = match requested {
-            Some(sent) if sent < received && received < arrived => {
-                format!("{node} receives {by}'s reply to a message sent before the read arrived")
-            }
             Some(sent) => format!(
                 "{node} last hears from a quorum: {by} replies to a message sent {} earlier",
                 age(sent)
             ),
             None => format!("{node} last hears from a quorum"),
         };
-        self.tell_of(121, arrived, "", text);
+        self.tell_of(121, arrived, "", (Topic::Start, text));
+        Some(requested.unwrap_or(arrived))
     }
 
     /// The position at which a read last reached the node that serves it at `place`.
@@ -156,13 +177,13 @@ impl Slice<'_> {
         self.records(0, place).rfind(|(_, record)| arrives(record)).map_or(place, |(place, _)| place)
     }
 
-    /// Returns true if a quorum replied to requests that the leader sent after the read arrived.
-    fn is_confirmed(&self, command: Command, place: usize) -> bool {
-        let (node, since) = (self.record(place).node, self.read_arrival(command, place));
+    /// Returns true if, by `place`, a quorum replied to requests that the leader sent after `since`.
+    pub(super) fn is_confirmed(&self, since: usize, place: usize) -> bool {
+        let Record { node, step, .. } = *self.record(place);
         let replies = self.confirmations(since, place).into_iter();
         let fresh = replies.filter(|reply| reply.requested.is_none_or(|sent| sent >= since));
         let heard = fresh.fold(node.bit(), |set, reply| set | reply.by.bit());
-        self.members(node, self.film.before(place), heard).has_quorum(heard)
+        self.members(node, self.film.end_of(step, node), heard).has_quorum(heard)
     }
 
     /// The replies in its own term that the leader that serves a read at `place` has received since `since`.
@@ -172,7 +193,8 @@ impl Slice<'_> {
         let confirms = |record: &Record| {
             let is_other = |kind: Kind| {
                 matches!(kind, Kind::Named(_))
-                    && kind.name() != "PreVote"
+                    && !kind.name().starts_with("PreVote")
+                    && kind.name() != "ReadIndex"
                     && Administered::of(record).is_none()
             };
             let reply =
@@ -185,6 +207,6 @@ impl Slice<'_> {
                 event.filter(|(_, event)| event.peer == node).and_then(|(place, _)| tape.sender(place));
             Confirmation { by: record.peer, requested, arrived }
         };
-        self.records(since, place).filter(|(_, record)| confirms(record)).map(confirmation).collect()
+        self.records(since, place + 1).filter(|(_, record)| confirms(record)).map(confirmation).collect()
     }
 }

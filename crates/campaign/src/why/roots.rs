@@ -45,12 +45,16 @@ impl Slice<'_> {
             self.invariant(early, first == Some(early));
         }
         self.work();
+        self.check_configurations();
         if let Some(first) = first.filter(|_| self.told.len() < 2) {
             self.what_it_was_doing(first);
         }
     }
 
     fn begin_with(&mut self, finding: &Finding) {
+        if self.feature_violation(finding) {
+            return;
+        }
         let evidence = self.film.evidence(finding.property);
         match finding.property {
             Property::LeaderCompleteness => self.incomplete(evidence),
@@ -238,6 +242,9 @@ impl Slice<'_> {
     fn not_durable(&mut self, finding: &Finding, evidence: &[Evidence]) {
         let committed = evidence.iter().find_map(|one| match one.says {
             Statement::AnsweredAsOf { command, index } => Some((one, index, Some(command))),
+            Statement::AcknowledgedMembers { .. } => {
+                Some((one, evidence.iter().find_map(|other| other.says.index())?, None))
+            }
             Statement::Committed { index }
             | Statement::CommittedDurably { index }
             | Statement::WasCommitted { index } => Some((one, index, None)),
@@ -321,7 +328,7 @@ impl Slice<'_> {
         }
         let until = self.film.noted(self.film.end_of(finding.at.step, node));
         let crash = self.last_record(node, What::Crashed, 0, until);
-        if let Some(crash) = crash.filter(|_| self.told.iter().all(|told| !told.line.broken)) {
+        if let Some(crash) = crash.filter(|_| !self.has_blame()) {
             self.crash(80, crash, None);
         }
     }

@@ -4,6 +4,7 @@ use crate::recording::tape::{begins_step, left};
 use crate::recording::{Film, Moment};
 use crate::why::Line;
 use crate::why::format::{members, occasion};
+use std::cell::OnceCell;
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
@@ -50,6 +51,7 @@ pub(super) enum Topic {
     Commit,
     Apply,
     Snapshot,
+    Transfer,
     Other,
     Read,
     /// What the network does to a message that the step sends.
@@ -84,6 +86,12 @@ pub(super) struct Slice<'a> {
     pub(super) told: Vec<Told>,
     /// Whether the failure depends on how the nodes measure time, so that clock faults matter.
     pub(super) timed: bool,
+    /// The nodes whose configurations mattered, and when.
+    pub(super) configured: Vec<(NodeId, Moment)>,
+    /// A step that counted a quorum in a superseded configuration. It is blamed if no other step is.
+    pub(super) lagging: Option<(NodeId, Moment, String)>,
+    /// Caches `adopts_on_append`.
+    pub(super) on_append: OnceCell<bool>,
     open: VecDeque<(u8, Claim)>,
     done: BTreeSet<Claim>,
     /// The number of claims between the current one and the facts.
@@ -111,6 +119,9 @@ impl<'a> Slice<'a> {
             verdict,
             contested: None,
             timed: false,
+            configured: Vec::new(),
+            lagging: None,
+            on_append: OnceCell::new(),
             told: Vec::new(),
             open: VecDeque::new(),
             done: BTreeSet::new(),
@@ -227,6 +238,11 @@ impl<'a> Slice<'a> {
             Some(told) => *told = Told { line, topic, place, weight, depth },
             None => self.told.push(Told { line, topic, place, weight, depth }),
         }
+    }
+
+    /// Returns true if any step is blamed.
+    pub(super) fn has_blame(&self) -> bool {
+        self.told.iter().any(|told| told.line.broken)
     }
 
     /// The lines about a step.

@@ -31,7 +31,10 @@ impl Slice<'_> {
         }
         self.all().for_each(|node| self.plight(node, last));
         self.all().for_each(|node| self.halts(node, since, last));
-        self.all().for_each(|node| self.missing_configuration(node, last));
+        self.all().for_each(|node| _ = self.wrong_configuration(node, last));
+        if self.stuck_request(last) {
+            return;
+        }
         self.unelected(since);
         self.all().for_each(|node| self.ignores_newer_term(node, last));
         self.rejections(since);
@@ -51,6 +54,7 @@ impl Slice<'_> {
             self.followers(node, last);
             self.hands_over_for_ever(node);
         }
+        self.stuck_exchanges(since, last);
     }
 
     /// A leader that hands over refuses requests, but it must give up after the longest election timeout (thesis §3.10).
@@ -352,7 +356,7 @@ impl Slice<'_> {
                 Some(false) | None => String::new(),
             });
             let acked = self.copies(leader, self.film.frame(leader, last).term, last);
-            let is_explained = self.told.iter().any(|told| told.line.broken);
+            let is_explained = self.has_blame();
             if !up || is_explained || acked.contains(&(peer, self.film.frame(leader, last).last_index)) {
                 continue;
             }

@@ -35,11 +35,21 @@ impl Slice<'_> {
     /// A node starts in a lower term than before, because of what its disk holds. Returns true if the node had stored
     /// the lower term after the higher one, and reports it.
     fn stored_lower(&mut self, node: NodeId, term: Term, start: usize) -> bool {
+        let previous = self.last_record(node, What::Started, 0, start).unwrap_or(0);
+        if self.disk_loss(node, previous, start, &format!("term {term}")) {
+            return true;
+        }
+        let higher = |record: &Record| {
+            record.node == node && record.what == What::Wrote && Term::from(record.term) >= term
+        };
+        let Some((since, _)) = self.records(0, start).rfind(|(_, record)| higher(record)) else {
+            return false;
+        };
         let lower = |record: &Record| {
             let wrote = record.node == node && record.what == What::Wrote;
             wrote && (1..term).contains(&Term::from(record.term))
         };
-        let Some((place, record)) = self.records(0, start).rfind(|(_, record)| lower(record)) else {
+        let Some((place, record)) = self.records(since, start).rfind(|(_, record)| lower(record)) else {
             return false;
         };
         self.accuse_at(place, "§5.1", format!("{node} persists term {} after term {term}", record.term));

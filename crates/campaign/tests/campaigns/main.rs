@@ -15,3 +15,5 @@ mod promises;
 mod shrink;
 mod smallest;
 mod why;
+mod why_facts;
+mod why_features;

@@ -52,7 +52,7 @@ pub(crate) fn told(scenario: &Scenario, bug: Option<&str>, seed: u64) -> (Verdic
 
 /// The first run of a bug's campaign from its seed on that fails.
 fn first(bug: &str, seed: u64) -> (Verdict, Story) {
-    let campaign = scenario(&format!("campaign/{}", find(bug).expect("it is planted").hunted_in.name()));
+    let campaign = scenario(&format!("campaign/{}", find(bug).expect("it is planted").campaign()));
     let mut runs = (seed..seed + 50).map(|seed| told(&campaign, Some(bug), seed));
     runs.find(|(verdict, _)| verdict.outcome() != Outcome::Held)
         .unwrap_or_else(|| panic!("{bug} is not found"))
@@ -60,7 +60,7 @@ fn first(bug: &str, seed: u64) -> (Verdict, Story) {
 
 /// The same run, with its story held against the steps that the mistake has changed.
 pub(crate) fn weighed(bug: &str, seed: u64) -> Weighed {
-    let campaign = scenario(&format!("campaign/{}", find(bug).expect("it is planted").hunted_in.name()));
+    let campaign = scenario(&format!("campaign/{}", find(bug).expect("it is planted").campaign()));
     let mut runner = (SYSTEMS[0].runner)();
     let mut runs = (seed..seed + 50).filter_map(|seed| {
         let mut plan = campaign.plan(seed);
@@ -86,10 +86,10 @@ fn breaks(story: &Story, section: &str) -> bool {
     story.lines.iter().any(|line| line.broken && line.section == section)
 }
 
-/// Lines are in time order, each is about a step of the trace, and none repeats another or joins the facts.
-fn assert_ordered_without_repeats(name: &str, verdict: &Verdict, story: &Story) {
+/// Every line agrees with the trace, and none repeats another or joins the facts.
+pub(crate) fn assert_consistent(name: &str, verdict: &Verdict, story: &Story) {
     let context = format!("{name}, seed {}:\n{}", verdict.seed, text(story).join("\n"));
-    assert!(story.lines.is_sorted_by_key(|line| line.at.time), "not in time order: {context}");
+    crate::why_facts::verify(&verdict.trace, story).unwrap_or_else(|error| panic!("{error}: {context}"));
     for (row, line) in story.lines.iter().enumerate() {
         let is_traced =
             verdict.trace.iter().any(|record| record.step == line.at.step && record.time <= line.at.time);
@@ -110,10 +110,10 @@ fn assert_ordered_without_repeats(name: &str, verdict: &Verdict, story: &Story) 
 fn explanations_of_many_failures_are_ordered_and_say_each_thing_once() {
     let small = scenario("campaign/small");
     let mut failures = 0;
-    for bug in BUGS.iter().filter(|bug| bug.hunted_in.name() == "small") {
+    for bug in BUGS.iter().filter(|bug| bug.campaign() == "small") {
         for seed in 1..=6 {
             let (verdict, story) = told(&small, Some(bug.name), seed);
-            assert_ordered_without_repeats(bug.name, &verdict, &story);
+            assert_consistent(bug.name, &verdict, &story);
             failures += usize::from(!story.lines.is_empty());
         }
     }
@@ -148,7 +148,7 @@ fn every_bug_has_a_story_of_the_rule_that_it_breaks() {
         assert!((2..=LONGEST).contains(&lines), "{name}, seed {}: {lines} lines\n{told}", verdict.seed);
         let exists = |line: &Line| line.at.step <= verdict.steps && line.at.node.0 < verdict.nodes;
         assert!(story.lines.iter().all(exists), "{name}: {told}");
-        assert_ordered_without_repeats(name, &verdict, &story);
+        assert_consistent(name, &verdict, &story);
         let finding = verdict.found().next();
         // A node that a fact does not name is where it showed, and need not have to do with it.
         for fact in finding.into_iter().flat_map(|finding| &finding.facts) {

@@ -152,11 +152,11 @@ impl Failures<'_> {
     }
 
     fn unmet_over_seeds(&self) -> Option<(Severity, Page)> {
-        let never = self
-            .summary
+        let judged = self.summary.judged(&self.subject.scenario);
+        let never = judged
             .never_met()
             .map(|what| format!("no run met `{what}`; this coverage goal may need more seeds"));
-        let bounds = self.summary.bounded().filter(|(_, bound)| !bound.held);
+        let bounds = judged.bounded().filter(|(_, bound)| !bound.held);
         let mut sentences = never.chain(bounds.map(|(_, bound)| bound.sentence())).peekable();
         sentences.peek()?;
         let title = if self.summary.wanted > 1 { "expectation over all seeds not met" } else { UNMET };

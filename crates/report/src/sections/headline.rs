@@ -88,9 +88,18 @@ pub(crate) fn adds_to(story: &Story, property: Property, fact: &str) -> bool {
 /// The facts of a violation that the explanation does not state.
 pub(crate) fn fact_lines(finding: &Finding, story: &Story) -> Page {
     let mut page = Page::new();
-    for fact in finding.facts.iter().filter(|fact| adds_to(story, finding.property, &fact.text)) {
+    let mut facts: Vec<_> = finding.facts.iter().collect();
+    facts.sort_by_key(|fact| fact.at.time);
+    let mut latest = 0;
+    for fact in facts.into_iter().filter(|fact| adds_to(story, finding.property, &fact.text)) {
         page.plain(format!("  {}", fact.text));
-        page.add(Style::Dim, format!(" (step {})", grouped(fact.at.step))).end_line();
+        // A fault carries the number of its node's last step, which may precede the other fact.
+        let when = match fact.at.step < latest {
+            true => format!(" (at {})", whitewater_sim::text::span(fact.at.time)),
+            false => format!(" (step {})", grouped(fact.at.step)),
+        };
+        latest = latest.max(fact.at.step);
+        page.add(Style::Dim, when).end_line();
     }
     page
 }

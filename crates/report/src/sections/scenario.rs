@@ -66,12 +66,12 @@ pub fn result_with_logs(
     logs: LogSource<'_>,
 ) -> Page {
     let mut page = Page::new();
-    if let (Standing::Held, Some(verdict)) = (summary.standing(), &summary.only) {
+    if let (Standing::Held, Some(verdict)) = (summary.judged(&subject.scenario).standing(), &summary.only) {
         page.append(trace(subject, verdict, shown, logs));
     }
     let has_line = match talk {
         Talk::Quiet => summary.standing() == Standing::Refused,
-        Talk::Alone => !has_failed(summary),
+        Talk::Alone => !has_failed(subject, summary),
         Talk::Normal | Talk::Verbose => true,
     };
     if has_line {
@@ -106,7 +106,7 @@ fn expected(summary: &Summary) -> Page {
     match &summary.only {
         Some(verdict) => verdict.expected.iter().enumerate().for_each(|(place, expected)| {
             let alone = !expected.over_seeds || bounds.contains_key(&place);
-            let remark = if alone { "" } else { " (needs at least 2 seeds)" };
+            let remark = if alone { "" } else { " (needs more seeds)" };
             line(format!("expect {}: {}{remark}", Measured::title_of(&expected.what), expected.measured));
         }),
         None => summary.expectations.iter().for_each(|((place, what), fared)| match bounds.get(place) {

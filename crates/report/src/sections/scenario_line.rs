@@ -28,7 +28,7 @@ impl Columns {
     /// The line of a scenario.
     #[must_use]
     pub fn line(self, subject: &Subject, summary: &Summary) -> Page {
-        let (style, sign) = sign(summary.standing());
+        let (style, sign) = sign(summary.judged(&subject.scenario).standing());
         let mut page = Page::new();
         page.add(style, sign).plain(" ").plain(padded(&subject.name, self.name));
         if let (Some(why), Standing::Refused) = (&summary.refused, summary.standing()) {
@@ -70,8 +70,11 @@ pub(crate) fn sign(standing: Standing) -> (Style, &'static str) {
 }
 
 /// Returns true if a scenario failed.
-pub(crate) fn has_failed(summary: &Summary) -> bool {
-    matches!(summary.standing(), Standing::Unmet | Standing::Violated | Standing::Differs)
+pub(crate) fn has_failed(subject: &Subject, summary: &Summary) -> bool {
+    matches!(
+        summary.judged(&subject.scenario).standing(),
+        Standing::Unmet | Standing::Violated | Standing::Differs
+    )
 }
 
 fn nodes((fewest, most): (u8, u8)) -> String {
@@ -89,7 +92,7 @@ fn remark(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
         1 => what.to_owned(),
         _ => format!("{what} in {} of {}", grouped(count), counted(summary.totals.runs, "run")),
     };
-    match summary.standing() {
+    match summary.judged(&subject.scenario).standing() {
         Standing::Violated => Some((Style::Bad, of_runs(summary.violated + summary.unmet, "failed"))),
         Standing::Differs => Some((Style::Bad, of_runs(summary.differing, "nondeterministic"))),
         Standing::Unmet if summary.unmet > 0 => Some((Style::Bad, of_runs(summary.unmet, "failed"))),

@@ -2,6 +2,7 @@
 //!
 //! A run in which nothing happened proves nothing. So the report also names the markers that were never reached.
 
+use crate::subject::Subject;
 use crate::text::format::{counted, grouped};
 use crate::text::styled::{Page, Style, listed};
 use whitewater_campaign::summary::{Standing, Summary, Totals};
@@ -38,10 +39,19 @@ impl Tally {
     /// Counts the results of these summaries.
     #[must_use]
     pub fn of<'a>(summaries: impl IntoIterator<Item = &'a Summary>) -> Self {
+        Self::count(summaries.into_iter().map(Summary::standing))
+    }
+
+    /// The same, with the `min_runs` of each scenario.
+    pub(crate) fn of_results(results: &[(&Subject, &Summary)]) -> Self {
+        Self::count(results.iter().map(|(subject, summary)| summary.judged(&subject.scenario).standing()))
+    }
+
+    fn count(standings: impl Iterator<Item = Standing>) -> Self {
         let mut tally = Self::default();
-        for summary in summaries {
+        for standing in standings {
             tally.scenarios += 1;
-            *match summary.standing() {
+            *match standing {
                 Standing::Held => &mut tally.held,
                 Standing::Violated => &mut tally.violated,
                 Standing::Unmet => &mut tally.unmet,

@@ -115,7 +115,7 @@ pub(crate) fn words(record: &Record) -> String {
         TraceEvent::Settling { .. } => "faults end; settle phase begins, but links are still cut".to_owned(),
         TraceEvent::TransferAsked { to } => format!("is asked to transfer leadership to {to}"),
         TraceEvent::TransferEnded { to, outcome } => match outcome {
-            Transferred::Done => format!("steps down, ending the leadership transfer to {to}"),
+            Transferred::Done => format!("reports the leadership transfer to {to} as complete"),
             Transferred::GaveUp => format!("aborts the leadership transfer to {to}"),
             Transferred::Refused => format!("rejects the leadership transfer to {to}"),
         },

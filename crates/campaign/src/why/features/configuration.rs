@@ -1,0 +1,144 @@
+//! Explains which configuration a node used (§6, thesis §4.1), and where it came from.
+
+use crate::recording::Moment;
+use crate::why::format::{commas, nodes, shortfall};
+use crate::why::slice::{Slice, Topic};
+use whitewater_check::membership::Membership;
+use whitewater_check::observe::Role;
+use whitewater_check::property::Property;
+use whitewater_check::types::{Index, NodeId};
+
+impl Slice<'_> {
+    /// The nodes that a quorum was counted from, such as `(votes: n1, n3)`. Names the configuration and its
+    /// source, unless all nodes are voters.
+    pub(in crate::why) fn tally(&self, noun: &str, (node, moment): (NodeId, Moment), agreed: u64) -> String {
+        let members = self.members(node, moment, agreed);
+        let is_default = members == Membership::of_first(self.film.nodes().into());
+        let names = commas(agreed);
+        let used = || self.sourced(node, members, moment);
+        match (members.has_quorum(agreed), is_default) {
+            (true, true) => format!("({noun}: {names})"),
+            (true, false) => format!("({noun}: {names}; {})", used()),
+            (false, _) if agreed == 0 => format!("with no {noun}"),
+            (false, true) => {
+                format!("with only {} of {} {noun} ({names})", agreed.count_ones(), self.film.nodes())
+            }
+            (false, false) => {
+                format!("without a quorum ({noun}: {names}; {}; {})", shortfall(members, agreed), used())
+            }
+        }
+    }
+
+    /// A configuration with its source, such as `voters {n1, n2} from entry 7`.
+    pub(in crate::why) fn sourced(&self, node: NodeId, members: Membership, moment: Moment) -> String {
+        let covered = self.film.frame(node, moment).covered;
+        match self.source(node, members, moment) {
+            Some(index) if index <= covered => format!("{members} from its snapshot at index {covered}"),
+            Some(index) => format!("{members} from entry {index}"),
+            None if members.everybody() == 0 => "an empty configuration".to_owned(),
+            None if self.is_initial(members) => format!("initial {members}"),
+            None => members.to_string(),
+        }
+    }
+
+    /// The entry that a node took a configuration from. The same configuration may occur more than once.
+    fn source(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
+        let all = self.configurations(node, moment);
+        let commit = self.film.frame(node, moment).commit_index;
+        let mut equal = all.iter().rev().filter(|(_, other)| *other == members).map(|(index, _)| *index);
+        equal.find(|index| *index <= commit || self.adopts_on_append() || !self.is_initial(members))
+    }
+
+    /// Returns true if a node began the run with this configuration.
+    pub(super) fn is_initial(&self, members: Membership) -> bool {
+        self.all().any(|node| self.initial(node) == members)
+    }
+
+    pub(super) fn initial(&self, node: NodeId) -> Membership {
+        self.film.frame(node, self.steps_of(node).next().unwrap_or(0)).members
+    }
+
+    /// The configuration entries in a node's log, including those that its snapshot covers.
+    pub(super) fn configurations(&self, node: NodeId, moment: Moment) -> Vec<(Index, Membership)> {
+        let log = (1..).zip(self.film.reel(node).memory.whole(moment));
+        log.filter_map(|(index, entry)| Some((index, Membership::of(entry.command?)?))).collect()
+    }
+
+    /// The last configuration entry in a node's log, up to an index.
+    pub(in crate::why) fn configuration(
+        &self,
+        node: NodeId,
+        last: Index,
+        moment: Moment,
+    ) -> Option<(Index, Membership)> {
+        self.configurations(node, moment).into_iter().rfind(|(index, _)| *index <= last)
+    }
+
+    /// Explains the configuration in which a node counted a quorum in the step that ended at this moment.
+    pub(in crate::why) fn counted_in(&mut self, node: NodeId, moment: Moment, agreed: u64) {
+        let before = moment.saturating_sub(1);
+        let members = self.members(node, moment, agreed);
+        self.configured.push((node, before));
+        if let Some(index) = self.source(node, members, before) {
+            self.proposed(node, index, before);
+        }
+        let frame = self.film.frame(node, before);
+        let all = self.configurations(node, before);
+        let Some(&(index, latest)) = all.last().filter(|(_, latest)| *latest != frame.members) else {
+            return;
+        };
+        let text = format!(
+            "{node} is not using the latest configuration in its log, entry {index} ({latest}); \
+             it has applied up to index {}",
+            frame.last_applied
+        );
+        self.tell(119, node, moment, "thesis §4.1", (Topic::Configuration, text.clone()));
+        // A design that adopts configurations when it applies them may lag by one entry. A second entry
+        // proves that the first is committed.
+        if let [.., (previous, committed), _] = all[..]
+            && !committed.has_quorum(agreed)
+            && !latest.has_quorum(agreed)
+            && self.source(node, members, before).is_none_or(|used| used < previous)
+        {
+            self.restart(node, self.film.noted(moment));
+            let text = format!(
+                "{text}, and neither entry {previous} nor entry {index} makes {} a quorum",
+                nodes(agreed)
+            );
+            self.lagging.get_or_insert((node, moment, text));
+        }
+    }
+
+    /// Adds the step in which a leader appended the configuration entry that `holder` has at an index.
+    pub(super) fn proposed(&mut self, holder: NodeId, index: Index, until: Moment) {
+        let film = self.film;
+        let Some(entry) = film.entry(holder, index, until) else { return };
+        let appended = self.all().find_map(|node| {
+            let mut moments = film.reel(node).memory.changes.iter().filter(|change| change.from <= index);
+            let change =
+                moments.find(|change| change.entries.get((index - change.from) as usize) == Some(&entry))?;
+            let frame = film.frame(node, change.moment);
+            (frame.role == Role::Leader && frame.term == entry.term).then_some((node, change.moment))
+        });
+        let Some(((node, moment), members)) = appended.zip(entry.command.and_then(Membership::of)) else {
+            return;
+        };
+        let commit = film.frame(node, moment).commit_index;
+        let pending = self.configuration(node, index - 1, moment).filter(|(earlier, old)| {
+            let kept = [(members.outgoing, members.voters), (0, members.outgoing)];
+            *earlier > commit && !kept.contains(&(old.outgoing, old.voters))
+        });
+        let text = format!("{node} appends entry {index} ({members})");
+        match pending.filter(|_| !film.evidence(Property::OneChangeAtATime).is_empty()) {
+            Some((earlier, old)) => {
+                let text = format!(
+                    "{text} before the previous configuration, entry {earlier} ({old}), is committed \
+                     (commitIndex {commit})"
+                );
+                self.accuse(node, moment, "thesis §4.1", (Topic::Log, text));
+                self.proposed(node, earlier, moment);
+            }
+            None => self.tell(84, node, moment, "§6", (Topic::Log, text + " as leader")),
+        }
+    }
+}

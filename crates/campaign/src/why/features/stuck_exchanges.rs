@@ -1,0 +1,215 @@
+//! Finds exchanges that repeat without effect after the faults have ended: ignored requests, snapshots that
+//! never finish, and elections that never end. One occurrence proves nothing, so each rule needs several.
+
+use crate::recording::Moment;
+use crate::recording::tape::{is_granted, is_sent, receives, sends};
+use crate::why::format::{end, message, occasion};
+use crate::why::slice::{Slice, Topic};
+use std::collections::BTreeMap;
+use whitewater_check::observe::Role;
+use whitewater_check::types::{NodeId, Term};
+use whitewater_sim::decoded::Payload;
+use whitewater_sim::trace::{DiskState, Record, What};
+
+/// How often an exchange must fail before a step is blamed.
+const REPEATS: usize = 5;
+
+/// The requests that need a reply.
+const REQUESTS: [&str; 5] = ["AppendEntries", "InstallSnapshot", "Heartbeat", "RequestVote", "PreVote"];
+
+impl Slice<'_> {
+    /// Tries each rule on each working node, until a step is blamed.
+    pub(in crate::why) fn stuck_exchanges(&mut self, since: usize, last: Moment) {
+        let rules =
+            [Self::ignored_requests, Self::endless_snapshot, Self::unused_quorum, Self::denied_pre_votes];
+        for rule in rules {
+            for node in self.all() {
+                let works =
+                    self.film.plight(node).is_some_and(|it| !it.paused && it.disk == DiskState::Works);
+                if works && self.film.frame(node, last).up && !self.has_blame() {
+                    rule(self, node, since);
+                }
+            }
+        }
+    }
+
+    fn ignored_requests(&mut self, node: NodeId, since: usize) {
+        let mut waiting: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
+        for (place, record) in self.records(since, usize::MAX).filter(|(_, record)| record.node == node) {
+            if let Some(name) = REQUESTS.into_iter().find(|name| receives(record, name)) {
+                waiting.entry((record.peer, name)).or_default().push(place);
+            } else if is_sent(record) && !REQUESTS.iter().any(|name| sends(record, name)) {
+                // A direct reply to one kind of request does not answer the other kinds.
+                let event = self.film.tape().event(record.step).map(|(_, event)| event);
+                let answered = REQUESTS.into_iter().find(|name| event.is_some_and(|it| receives(it, name)));
+                waiting
+                    .retain(|(peer, name), _| *peer != record.peer || answered.is_some_and(|it| it != *name));
+            } else if record.what == What::Wrote {
+                // The reply may be waiting for the disk.
+                waiting.clear();
+            }
+        }
+        for ((_, name), mut places) in waiting {
+            places.retain(|place| match name.ends_with("Vote") {
+                true => self.deserves_vote(*place),
+                false => {
+                    Term::from(self.record(*place).term)
+                        >= self.film.frame(node, self.film.before(*place)).term
+                }
+            });
+            if let Some(first) = self.repeated(&places).filter(|first| self.is_synced(node, *first)) {
+                let request = self.record(first);
+                let text = format!(
+                    "{node} replies neither to {}'s {} nor to later ones; it uses {}",
+                    request.peer,
+                    message(request),
+                    self.in_use(node, first)
+                );
+                return self.accuse_at(first, "figure 2", text);
+            }
+        }
+    }
+
+    fn is_synced(&self, node: NodeId, place: usize) -> bool {
+        self.last_record(node, What::Wrote, 0, place) <= self.last_record(node, What::Synced, 0, place)
+    }
+
+    fn in_use(&self, node: NodeId, place: usize) -> String {
+        let moment = self.film.before(place);
+        self.sourced(node, self.film.frame(node, moment).members, moment)
+    }
+
+    /// The first of these positions, if they are many and span several election timeouts.
+    fn repeated(&self, places: &[usize]) -> Option<usize> {
+        let (first, last) = (*places.first()?, *places.last()?);
+        let span = self.record(last).time - self.record(first).time;
+        (places.len() >= REPEATS && span > self.film.patience().saturating_mul(REPEATS as u64))
+            .then_some(first)
+    }
+
+    /// Returns true if neither a leader, a term nor a log speaks against the request at this position.
+    fn deserves_vote(&self, place: usize) -> bool {
+        let (film, request, moment) = (self.film, self.record(place), self.film.before(place));
+        let rank = |node| self.around(node, moment)[1];
+        let long_ago = request.time.saturating_sub(film.patience().saturating_mul(REPEATS as u64));
+        let earlier = film.moments().partition_point(|instant| instant.time < long_ago);
+        Term::from(request.term) >= film.frame(request.node, moment).term
+            && rank(request.peer) >= rank(request.node)
+            && film.frame(request.node, earlier).life == film.frame(request.node, moment).life
+            && self.is_leaderless(earlier)
+    }
+
+    /// Returns true if no node leads from this moment on.
+    fn is_leaderless(&self, since: Moment) -> bool {
+        self.all()
+            .all(|node| self.film.reel(node).first(since, |it| it.up && it.role == Role::Leader).is_none())
+    }
+
+    fn denied_pre_votes(&mut self, node: NodeId, since: usize) {
+        let replies =
+            self.records(since, usize::MAX).filter(|(_, it)| it.node == node && sends(it, "PreVoteReply"));
+        let denied = replies.rev().take_while(|(_, reply)| !is_granted(reply));
+        let requests =
+            denied.filter_map(|(_, reply)| self.film.tape().event(reply.step)).map(|(place, _)| place);
+        let mut places: Vec<usize> = requests.filter(|place| self.deserves_vote(*place)).collect();
+        places.reverse();
+        let Some(place) = self.repeated(&places) else { return };
+        let (candidate, moment) = (self.record(place).peer, self.film.before(place));
+        let text = format!(
+            "{node} does not grant {candidate} a pre-vote, although there is no leader; its log {}, \
+             {candidate}'s {}",
+            end(self.film.last(node, moment)),
+            end(self.film.last(candidate, moment))
+        );
+        self.accuse_at(place, "thesis §9.6", (Topic::Vote, text));
+    }
+
+    /// A quorum of pre-votes must start an election, and a quorum of votes must win it.
+    fn unused_quorum(&mut self, node: NodeId, since: usize) {
+        let film = self.film;
+        let (mut round, mut granted, mut unused) = (0, 0, Vec::new());
+        for (place, record) in self.records(since, usize::MAX).filter(|(_, record)| record.node == node) {
+            if sends(record, "PreVote") || sends(record, "RequestVote") {
+                (round, granted) = (record.step, node.bit());
+            } else if (receives(record, "PreVoteReply") || receives(record, "RequestVote reply"))
+                && is_granted(record)
+                && film.tape().event(record.cause).is_some_and(|(_, request)| request.cause == round)
+            {
+                let [began, now] = [round, record.step].map(|step| film.frame(node, film.end_of(step, node)));
+                let had_quorum = now.members.has_quorum(granted);
+                granted |= record.peer.bit();
+                if !had_quorum
+                    && now.members.has_quorum(granted)
+                    && now == began
+                    && now.stored_term == now.term
+                {
+                    unused.push((place, granted));
+                }
+            }
+        }
+        let places: Vec<usize> = unused.iter().map(|(place, _)| *place).collect();
+        if let Some(place) = self.repeated(&places).filter(|place| self.is_leaderless(film.before(*place))) {
+            let (noun, next, section) = match receives(self.record(place), "PreVoteReply") {
+                true => ("pre-votes", "start an election", "thesis §9.6"),
+                false => ("votes", "become leader", "§5.2"),
+            };
+            let tally = self.tally(noun, (node, film.before(place)), unused[0].1);
+            self.accuse_at(place, section, format!("{node} has a quorum {tally} but does not {next}"));
+        }
+    }
+
+    /// Checks the snapshot chunks that a node has received since it last accepted log entries.
+    fn endless_snapshot(&mut self, node: NodeId, since: usize) {
+        let changes = self.film.reel(node).memory.changes.iter().rev();
+        let mut events = changes.filter_map(|change| self.film.event(node, change.moment));
+        let appended =
+            events.find(|(_, event)| receives(event, "AppendEntries")).map_or(0, |(place, _)| place);
+        let later = self.records(since.max(appended), usize::MAX);
+        let chunks: Vec<usize> = later
+            .filter(|(_, it)| it.node == node && receives(it, "InstallSnapshot"))
+            .map(|(at, _)| at)
+            .collect();
+        let mut faults: BTreeMap<NodeId, Vec<(usize, String)>> = BTreeMap::new();
+        for (place, text) in chunks.windows(2).filter_map(|pair| self.wasted_chunk(pair[0], pair[1])) {
+            faults.entry(self.record(place).node).or_default().push((place, text));
+        }
+        let mut most = faults.into_values().max_by_key(Vec::len).unwrap_or_default();
+        most.sort();
+        let places: Vec<usize> = most.iter().map(|(place, _)| *place).collect();
+        if self.repeated(&places).is_some() {
+            let (place, text) = most.swap_remove(0);
+            self.accuse_at(place, "figure 13", text);
+        }
+    }
+
+    /// Compares two chunks that arrived in a row. Returns the step that kept the snapshot from advancing.
+    fn wasted_chunk(&self, first: usize, second: usize) -> Option<(usize, String)> {
+        let (tape, record) = (self.film.tape(), self.record(first));
+        let (node, leader, sent) = (record.node, record.peer, tape.sender(second)?);
+        let ((index, number), (next_index, next)) = (chunk(record)?, chunk(self.record(second))?);
+        let is_installed = self.film.frame(node, self.film.before(second)).commit_index >= index.into();
+        let again = message(self.record(sent));
+        if next_index != index {
+            let text =
+                format!("{leader} sends {node} {again}, abandoning its unfinished snapshot at index {index}");
+            return (!is_installed).then_some((sent, text));
+        }
+        let (arrival, reply) = self.records(first, sent).find(|(_, reply)| {
+            (reply.node, reply.cause) == (leader, record.step) && matches!(reply.what, What::Received(_))
+        })?;
+        let is_accepted = match reply.event().payload() {
+            Some(Payload::Other { count, .. }) => count >= number,
+            _ => is_granted(reply) && reply.event().log_index() >= index.into(),
+        };
+        (next <= number).then(|| match is_accepted {
+            true => (arrival, format!("{leader} does not advance{}: it next sends {again}", occasion(reply))),
+            false => (first, format!("{node} does not acknowledge {leader}'s {}", message(record))),
+        })
+    }
+}
+
+/// The snapshot index and the chunk number of an InstallSnapshot.
+fn chunk(record: &Record) -> Option<(u32, u32)> {
+    let Payload::InstallSnapshot { last_index, piece } = record.event().payload()? else { return None };
+    Some((last_index, piece))
+}

@@ -1,0 +1,213 @@
+//! Verifies the text of an explanation against the raw trace, using none of the code that wrote it.
+
+use crate::why::{scenario, told};
+use std::collections::BTreeSet;
+use whitewater_campaign::why::{Line, Story};
+use whitewater_check::observe::Role;
+use whitewater_sim::trace::{DiskState, Record, What};
+
+/// A line, and the parts of its text that a pattern matched.
+struct Claim<'a> {
+    trace: &'a [Record],
+    line: &'a Line,
+    parts: Vec<&'a str>,
+}
+
+type Rule = (&'static str, fn(&Claim<'_>) -> bool);
+
+/// In a pattern, `#` is a number, `@` a node, `*` a list of nodes and `~` the name of a message.
+const RULES: &[Rule] = &[
+    ("becomes leader of term #", |c| {
+        c.does(|r| r.what == What::Became(Role::Leader) && r.term == c.number(0))
+    }),
+    ("starts an election for term #", |c| c.does(|r| r.term == c.number(0) && !is_arrival(r))),
+    ("(votes: *", |c| c.nodes(0) == c.granted_by("RequestVote reply", 0)),
+    ("commits entry # in term # (replicas: *", |c| {
+        c.nodes(2) == c.granted_by("AppendEntries reply", c.number(0))
+    }),
+    ("commits entry #", |c| c.does(|r| r.what == What::Committed && (r.a + 1..=r.b).contains(&c.number(0)))),
+    ("only # of # votes (*", |c| {
+        c.nodes(2) == c.granted_by("RequestVote reply", 0) && c.nodes(2).len() == c.number(0) as usize
+    }),
+    ("entry # (term #) with only # of # replicas (*", |c| {
+        c.nodes(4) == c.granted_by("AppendEntries reply", c.number(0))
+            && c.nodes(4).len() == c.number(2) as usize
+    }),
+    ("votes for @ in term #", |c| {
+        c.does(|r| name(r) == "RequestVote reply" && c.is_peer(r, 0) && (r.term, r.b) == (c.number(1), 1))
+    }),
+    (" on @'s ~ (term #", received),
+    ("receives @'s ~ (term #", received),
+    ("hears from @", |c| c.does(|r| is_arrival(r) && c.is_peer(r, 0))),
+    ("learns from @", |c| c.does(|r| is_arrival(r) && c.is_peer(r, 0))),
+    ("@ replies to a message sent #ms earlier", |c| {
+        let request = c.event().filter(|reply| c.is_peer(reply, 0)).and_then(|reply| c.start_of(reply.cause));
+        request.is_some_and(|request| {
+            c.trace
+                .iter()
+                .any(|r| r.step == request.cause && c.is_peer(r, 0) && c.age(r) == u64::from(c.number(1)))
+        })
+    }),
+    ("reply to a message sent in step #", |c| {
+        c.event()
+            .and_then(|reply| c.start_of(reply.cause))
+            .is_some_and(|request| request.cause == c.number(0))
+    }),
+    ("#ms after last hearing from @", |c| {
+        c.so_far().any(|r| is_arrival(r) && c.is_peer(r, 1) && c.age(r) == u64::from(c.number(0)))
+    }),
+    ("#ms after sending", |c| {
+        c.so_far().any(|r| !name(r).is_empty() && !is_arrival(r) && c.age(r) == u64::from(c.number(0)))
+    }),
+    ("transfer leadership to @", |c| c.does(|r| name(r).starts_with('T') && c.is_peer(r, 0))),
+    ("starts a pre-vote", |c| c.does(|r| name(r) == "PreVote" && !is_arrival(r))),
+    ("receives read c#", |c| c.does(|r| r.what == What::Requested && r.a == c.number(0))),
+    ("serves read c#", |c| c.does(|r| r.what == What::Replied && r.a == c.number(0))),
+    ("replies to c#", |c| c.does(|r| r.what == What::Replied && r.a == c.number(0))),
+    ("applies entry #", |c| c.does(|r| r.what == What::Applied && r.term == c.number(0))),
+    ("takes a snapshot at index #", |c| c.does(|r| r.what == What::WroteSnapshot && r.a == c.number(0))),
+    ("persists term # after term #", |c| c.so_far().any(|r| r.what == What::Wrote && r.term >= c.number(1))),
+    ("restarts in term #", |c| c.does(|r| r.what == What::Started && r.term == c.number(0))),
+    (" crashes", |c| c.does(|r| r.what == What::Crashed && c.age(r) == 0)),
+    ("loses # unsynced", |c| c.does(|r| r.what == What::Crashed && r.b == c.number(0))),
+    ("is wiped", |c| c.does(|r| r.what == What::Disk(DiskState::Wiped) && c.age(r) == 0)),
+    ("is paused", |c| c.does(|r| r.what == What::Paused && c.age(r) == 0)),
+    ("a partition isolates @", |c| {
+        c.does(|r| matches!(r.what, What::Partitioned(_)) && r.a.trailing_zeros() + 1 == c.number(0))
+    }),
+    ("starts its #~ election since", |c| {
+        let ended = c.trace.iter().rposition(|r| r.what == What::Settling).unwrap_or(0);
+        let own = c.trace[ended..].iter().filter(|r| r.node == c.line.at.node);
+        own.filter(|r| r.what == What::Became(Role::Candidate)).count() == c.number(0) as usize
+    }),
+];
+
+fn received(claim: &Claim<'_>) -> bool {
+    let kind = match claim.parts[1].trim_start_matches("stale ") {
+        "ack" => "AppendEntries reply",
+        "heartbeat" => "AppendEntries",
+        other => other,
+    };
+    claim.does(|r| is_arrival(r) && claim.is_peer(r, 0) && name(r) == kind && r.term == claim.number(2))
+}
+
+fn name(record: &Record) -> &'static str {
+    record.what.message().map_or("", whitewater_check::observe::Kind::name)
+}
+
+fn is_arrival(record: &Record) -> bool {
+    matches!(record.what, What::Received(_))
+}
+
+impl Claim<'_> {
+    fn number(&self, part: usize) -> u32 {
+        self.parts[part].trim_start_matches('n').parse().expect("the part is a number or a node")
+    }
+
+    fn nodes(&self, part: usize) -> BTreeSet<String> {
+        self.parts[part].split(", ").map(str::to_owned).collect()
+    }
+
+    fn is_peer(&self, record: &Record, part: usize) -> bool {
+        u32::from(record.peer.0) + 1 == self.number(part)
+    }
+
+    /// The milliseconds between a record and the line.
+    fn age(&self, record: &Record) -> u64 {
+        self.line.at.time.abs_diff(record.time) / 1_000_000
+    }
+
+    /// The records of the line's node, up to the end of its step.
+    fn so_far(&self) -> impl Iterator<Item = &Record> {
+        self.trace
+            .iter()
+            .filter(|record| record.node == self.line.at.node && record.step <= self.line.at.step)
+    }
+
+    fn does(&self, is: impl Fn(&Record) -> bool) -> bool {
+        self.so_far().any(|record| record.step == self.line.at.step && is(record))
+    }
+
+    fn start_of(&self, step: u32) -> Option<&Record> {
+        self.trace.iter().find(|record| record.step == step)
+    }
+
+    fn event(&self) -> Option<&Record> {
+        self.start_of(self.line.at.step)
+    }
+
+    /// The node and the peers whose positive replies it has received in its term, for at least this index.
+    fn granted_by(&self, reply: &str, index: u32) -> BTreeSet<String> {
+        let term = self.so_far().filter(|r| matches!(r.what, What::Became(_))).last().map(|r| r.term);
+        let replies = self.so_far().filter(|r| is_arrival(r) && name(r) == reply && Some(r.term) == term);
+        let peers = replies.filter(|r| r.b == 1 && r.a >= index).map(|r| r.peer);
+        peers.chain([self.line.at.node]).map(|node| node.to_string()).collect()
+    }
+}
+
+/// The parts of the text that the placeholders match, if the text starts with the pattern.
+fn parts<'a>(pattern: &str, text: &'a str) -> Option<Vec<&'a str>> {
+    let Some(slot) = pattern.find(['#', '@', '*', '~']) else {
+        return text.starts_with(pattern).then(Vec::new);
+    };
+    let (text, placeholder) = (text.strip_prefix(&pattern[..slot])?, &pattern[slot..=slot]);
+    let fits = |c: char| match placeholder {
+        "#" => c.is_ascii_digit(),
+        "@" => c.is_ascii_digit() || c == 'n',
+        "*" => c.is_ascii_digit() || "n, ".contains(c),
+        _ => c.is_ascii_alphabetic() || c == ' ',
+    };
+    let ends = (1..=text.find(|c| !fits(c)).unwrap_or(text.len())).rev();
+    ends.filter(|end| placeholder == "~" || text[..*end].ends_with(|c: char| c.is_ascii_digit()))
+        .find_map(|end| Some([vec![&text[..end]], parts(&pattern[slot + 1..], &text[end..])?].concat()))
+}
+
+/// Returns the number of verified claims, or the first one that the trace contradicts.
+pub(crate) fn verify(trace: &[Record], story: &Story) -> Result<usize, String> {
+    if !story.lines.is_sorted_by_key(|line| line.at.time) {
+        return Err("the lines are not in time order".to_owned());
+    }
+    let mut verified = 0;
+    for line in &story.lines {
+        let mut claim = Claim { trace, line, parts: Vec::new() };
+        let is_timed = claim.does(|record| record.time == line.at.time);
+        // A line about the final state has the node's last step and the time at which the run ended.
+        let is_final = !line.broken
+            && trace.iter().all(|r| r.node != line.at.node || !is_arrival(r) || r.step <= line.at.step);
+        if !is_timed && !is_final {
+            return Err(format!("`{}` has the wrong step, node or time", line.text));
+        }
+        for (pattern, holds) in RULES {
+            if !pattern.split(['#', '@', '*', '~']).all(|literal| line.text.contains(literal)) {
+                continue;
+            }
+            let found = line.text.char_indices().find_map(|(start, _)| parts(pattern, &line.text[start..]));
+            let Some(found) = found else { continue };
+            claim.parts = found;
+            if !holds(&claim) {
+                return Err(format!("the trace contradicts `{pattern}` in `{}`", line.text));
+            }
+            verified += 1;
+        }
+    }
+    Ok(verified)
+}
+
+#[test]
+fn a_forged_explanation_is_rejected() {
+    let (verdict, story) = told(&scenario("paper/figure-8"), Some("commits-older-term"), 8);
+    assert!(verify(&verdict.trace, &story).is_ok_and(|claims| claims >= 8));
+    let forgeries: [fn(&mut Vec<Line>); 6] = [
+        |lines| lines.swap(3, 5),
+        |lines| lines[5].at.step -= 1,
+        |lines| lines[5].at.time -= 1,
+        |lines| lines[3].text = lines[3].text.replace("n3", "n5"),
+        |lines| lines[3].text = lines[3].text.replace("term 4", "term 3"),
+        |lines| lines[5].text = lines[5].text.replace("entry 2", "entry 3"),
+    ];
+    for (number, forge) in forgeries.into_iter().enumerate() {
+        let mut forged = story.clone();
+        forge(&mut forged.lines);
+        assert!(verify(&verdict.trace, &forged).is_err(), "forgery {number}");
+    }
+}
