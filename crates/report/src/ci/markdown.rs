@@ -31,7 +31,7 @@ pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> String 
 /// Like [`campaign`], in at most `room` bytes. Returns an empty string if that is too small for any summary.
 #[must_use]
 pub fn campaign_within(scenarios: &[(&Subject, &Summary)], groups: &[Group], room: usize) -> String {
-    let tally = Tally::of(scenarios.iter().map(|(_, summary)| *summary));
+    let tally = Tally::of_results(scenarios);
     document(tally.line().to_string().trim(), Vec::new(), scenarios, groups, room)
 }
 
@@ -52,7 +52,7 @@ fn document(
     room: usize,
 ) -> String {
     let mut scenarios = scenarios.to_vec();
-    scenarios.sort_by_key(|(_, summary)| !has_failed(summary));
+    scenarios.sort_by_key(|(subject, summary)| !has_failed(subject, summary));
     // There are four lists. The fifth share is for the text around them.
     let share = room / 5;
     let mut text = format!("## whitewater: {head}\n");
@@ -78,7 +78,8 @@ fn scenario_table(scenarios: &[(&Subject, &Summary)], room: usize) -> String {
         ];
         let why = summary.refused.iter().map(|why| format!(" ({why})"));
         let name = subject.name.clone() + &why.collect::<String>();
-        let mut cells = vec![sign(summary.standing()).1.to_owned(), name, subject.seeds()];
+        let mut cells =
+            vec![sign(summary.judged(&subject.scenario).standing()).1.to_owned(), name, subject.seeds()];
         cells.extend(numbers.map(grouped));
         cells
     };

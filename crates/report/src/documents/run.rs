@@ -296,7 +296,12 @@ impl End {
     /// The same with the overall result. `exit` differs from its exit code only if output could not be written.
     #[must_use]
     pub fn of(report: &TestReport, twice: bool, exit: u8, env: impl Into<Option<Env>>) -> Self {
-        Self { result: Some(report.conclusion()), ..Self::new(&report.record.summaries, twice, exit, env) }
+        let summary = tally(Tally::of_results(&report.record.results()));
+        Self {
+            result: Some(report.conclusion()),
+            summary,
+            ..Self::new(&report.record.summaries, twice, exit, env)
+        }
     }
 }
 
@@ -324,7 +329,7 @@ pub(crate) fn scenario(subject: &Subject, summary: &Summary, shown: Shown) -> Sc
         bug,
         name: subject.scenario.name().to_owned(),
         file: subject.file.clone(),
-        standing: standing(summary.standing()),
+        standing: standing(summary.judged(&subject.scenario).standing()),
         skipped: summary.refused.clone(),
         seeds: Seeds {
             first: Exact(subject.seeds.first()),
@@ -343,7 +348,7 @@ pub(crate) fn scenario(subject: &Subject, summary: &Summary, shown: Shown) -> Sc
             unmet: summary.unmet,
             nondeterministic: summary.differing,
         },
-        expectations: expectations(summary),
+        expectations: expectations(subject, summary),
         measures: quantiles(&summary.measures),
         found: found(summary),
         not_observed: names(&summary.not_observed),
@@ -363,9 +368,9 @@ fn names(properties: &[Property]) -> Vec<String> {
     properties.iter().map(|property| property.name().to_owned()).collect()
 }
 
-fn expectations(summary: &Summary) -> Vec<ExpectationJson> {
-    let mut bounds: BTreeMap<usize, Measured> = summary.bounded().collect();
-    let never: Vec<&str> = summary.never_met().collect();
+fn expectations(subject: &Subject, summary: &Summary) -> Vec<ExpectationJson> {
+    let mut bounds: BTreeMap<usize, Measured> = summary.judged(&subject.scenario).bounded().collect();
+    let never: Vec<&str> = summary.judged(&subject.scenario).never_met().collect();
     let expectation = |((place, what), fared): (&(usize, String), &Expectation)| {
         let bound = bounds.remove(place);
         let in_each = (!fared.over_seeds).then_some(fared.unmet == 0);

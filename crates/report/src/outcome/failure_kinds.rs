@@ -89,10 +89,11 @@ pub(crate) fn kinds(subject: &Subject, summary: &Summary, groups: &[Group]) -> V
     let is_covered = |what: &str| groups.iter().filter(own).any(|group| group.covers(what));
     let missed = summary.missed.iter().filter(|verdict| !verdict.unmet().all(|one| is_covered(&one.what)));
     kinds.extend(missed.map(|verdict| of.missed(verdict)));
+    let judged = summary.judged(&subject.scenario);
     kinds.extend(
-        summary.never_met().map(|what| of.all(what.to_owned(), "no run met this expectation".to_owned())),
+        judged.never_met().map(|what| of.all(what.to_owned(), "no run met this expectation".to_owned())),
     );
-    let bounds = summary.bounded().filter(|(_, bound)| !bound.held);
+    let bounds = judged.bounded().filter(|(_, bound)| !bound.held);
     kinds.extend(bounds.map(|(_, bound)| of.all(bound.what.clone(), bound.sentence())));
     kinds
 }

@@ -31,6 +31,9 @@ use crate::syntax::setting::Setting;
 use std::collections::BTreeMap;
 use whitewater_check::exemptions::Exemptions;
 
+/// The default `min_runs` of a scenario with random faults.
+const MIN_RUNS_WITH_CHAOS: u64 = 20;
+
 /// A scenario that can run with every seed.
 #[derive(Clone, Debug)]
 pub struct Scenario {
@@ -142,6 +145,12 @@ impl Scenario {
             (SeedsMode::Fixed, Some(seed)) => Seeds::Fixed(seed),
             (SeedsMode::Fixed, None) | (SeedsMode::Free, _) => Seeds::Free(self.file.seed),
         }
+    }
+
+    /// How many runs it takes for a missed expectation over all seeds to fail the scenario.
+    #[must_use]
+    pub fn min_runs(&self) -> u64 {
+        self.file.min_runs.unwrap_or(if self.file.chaos.is_empty() { 1 } else { MIN_RUNS_WITH_CHAOS })
     }
 
     /// The line on which the n-th entry of the timeline begins. Both are counted from 1. `None` for an entry that comes

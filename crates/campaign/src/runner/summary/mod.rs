@@ -2,8 +2,10 @@
 //!
 //! Verdicts can be added in any order: the summary keeps sums, minimums and maximums, and results of the lowest seed.
 
+mod judged;
 mod totals;
 
+pub use judged::Judged;
 pub use totals::{PerRun, Totals};
 
 use crate::jobs::batch::Batch;
@@ -336,25 +338,10 @@ impl Summary {
         self.bounds.iter().filter(|_| self.is_complete()).map(judge)
     }
 
-    /// The result of the scenario.
+    /// The result of the scenario, however few runs there were. See [`Summary::judged`].
     #[must_use]
     pub fn standing(&self) -> Standing {
-        if self.differing > 0 {
-            Standing::Differs
-        } else if self.violated > 0 {
-            Standing::Violated
-        } else if self.refused.is_some() && self.totals.runs == 0 {
-            Standing::Refused
-        } else if self.unmet > 0
-            || self.never_met().next().is_some()
-            || self.bounded().any(|(_, bound)| !bound.held)
-        {
-            Standing::Unmet
-        } else if self.is_complete() {
-            Standing::Held
-        } else {
-            Standing::Unfinished
-        }
+        Judged::new(self, 0).standing()
     }
 
     fn expect(&mut self, place: usize, expected: &Measured, seed: u64) {

@@ -88,6 +88,22 @@ fn a_skipped_seed_does_not_switch_off_an_expectation_over_all_seeds() {
 }
 
 #[test]
+fn a_missed_goal_fails_once_all_shards_together_have_enough_runs() {
+    let project = Project::new("results-min-runs", &["a-nnnn"]);
+    for (seeds, expected) in [(3, 0), (4, 3)] {
+        let flags = format!("--seeds {seeds} --set min_runs=4");
+        let run = in_every_format(|format| project.call(&format!("run @/scenarios {flags} {format}")));
+        for shard in 1..=2 {
+            assert_eq!(project.fuzz(&format!("shards/{shard}"), &format!("{flags} --shard {shard}/2")).0, 0);
+        }
+        for (code, result) in [run, in_every_format(|format| project.merge(format))] {
+            let is_noted = result["notes"].to_string().contains("(needs 4 runs): `sometimes seen`");
+            assert_eq!((code, is_noted), (expected, expected == 0), "{result}");
+        }
+    }
+}
+
+#[test]
 fn an_interrupted_or_incomplete_campaign_passes_in_no_format() {
     let mut project = Project::new("results-incomplete", &["a-p"]);
     project.fuzz("shards/1", "--seeds 6 --shard 1/2");

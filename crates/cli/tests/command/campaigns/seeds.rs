@@ -74,6 +74,9 @@ fn bounds_are_judged_over_the_values_of_all_seeds() {
     );
     assert_eq!(run("9s", &["--seed", "3"]).0, Some(0));
     let (code, said) = run("1ms", &["--seed", "3"]);
+    assert!(code == Some(0) && said.contains("(needs 20 runs): `election time p99 at most 1.0ms`"), "{said}");
+    assert_eq!(run("1ms", &["--seed", "3", "--set", "expect[0].measured.percent=100"]).0, Some(3));
+    let (code, said) = run("1ms", &["--seed", "3", "--set", "min_runs=1"]);
     assert_eq!(code, Some(3), "one seed is judged by its own values: {said}");
     assert!(said.contains("\n     drawn values: nodes = "), "{said}");
 }

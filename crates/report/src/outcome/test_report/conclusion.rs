@@ -6,7 +6,7 @@ use crate::outcome::test_report::regressions::RegressionCounts;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::Fate;
 use crate::sections::scenario_line::expected_violation;
-use crate::subject::Tested;
+use crate::subject::{Subject, Tested};
 use crate::text::format::{counted, grouped};
 use crate::text::styled::{Page, Style};
 use serde::Serialize;
@@ -132,17 +132,20 @@ impl TestReport {
 
     /// What the result depends on besides the counts of runs.
     fn remarks(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
-        let pooled = |summary: &Summary| {
-            (summary.never_met().count() + summary.bounded().filter(|(_, bound)| !bound.held).count()) as u64
+        let pooled = |(subject, summary): &(&Subject, &Summary)| {
+            let judged = summary.judged(&subject.scenario);
+            (judged.never_met().count() + judged.bounded().filter(|(_, bound)| !bound.held).count()) as u64
         };
         let results = self.record.results();
-        let passed = results.iter().filter(|(_, summary)| summary.standing() == Standing::Held);
+        let passed = results
+            .iter()
+            .filter(|(subject, summary)| summary.judged(&subject.scenario).standing() == Standing::Held);
         let expected = passed.filter(|(subject, _)| expected_violation(subject).is_some()).count() as u64;
         let saved = self.record.still_violated().count() as u64;
         let remarks = [
             unless_zero(runs.excused, |n| format!("liveness check skipped in {}", counted(n, "run"))),
             unless_zero(self.total(|summary| summary.differing), |n| counted(n, "nondeterministic run")),
-            unless_zero(self.total(pooled), |n| {
+            unless_zero(results.iter().map(pooled).sum(), |n| {
                 format!("{} over all seeds not met", counted(n, "expectation"))
             }),
             unless_zero(expected, |n| {
@@ -164,6 +167,11 @@ impl TestReport {
             notes.extend(
                 why.map(|why| format!("skipped {} of {}: {why}", counted(skipped, "run"), subject.name)),
             );
+            let needs = counted(subject.scenario.min_runs(), "run");
+            let missed = summary.judged(&subject.scenario).inconclusive();
+            notes.extend(
+                missed.map(|what| format!("not checked in {} (needs {needs}): {what}", subject.name)),
+            );
         }
         notes.extend(
             (self.record.timed && !self.failed_fast)
@@ -176,7 +184,7 @@ impl TestReport {
             notes.push("nothing was tested: this shard has no seeds".to_owned());
         }
         notes.extend(self.regressions.iter().flat_map(Regressions::notes));
-        let when = if self.scope == Shard::WHOLE { "at least 2 seeds, all finished" } else { "`merge`" };
+        let when = if self.scope == Shard::WHOLE { "more seeds, all finished" } else { "`merge`" };
         notes.extend(unless_zero(self.total(unjudged), |n| {
             format!("{} over all seeds not checked (needs {when})", counted(n, "expectation"))
         }));

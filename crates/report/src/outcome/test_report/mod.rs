@@ -123,7 +123,7 @@ impl TestReport {
         if self.has_only_regressions() {
             Status::Passed
         } else {
-            Status::of_scenarios(&Tally::of(&self.record.summaries))
+            Status::of_scenarios(&Tally::of_results(&self.record.results()))
         }
     }
 
