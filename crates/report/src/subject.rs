@@ -180,7 +180,7 @@ impl Subject {
     /// The timeline for a seed.
     #[must_use]
     pub fn timeline(&self, seed: u64) -> Vec<TimelineAct> {
-        self.scenario.plan(seed).timeline
+        self.scenario.plan(seed).without_annotations().timeline
     }
 
     /// The options for waivers and known failures that the user gave, each after a space.

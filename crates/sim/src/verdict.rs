@@ -142,7 +142,8 @@ fn unmet_in_scenario(what: &str, measured: &str) -> String {
     } else if let Some(min) = what.strip_prefix("committed at least ") {
         format!("too few client commands committed: {measured}, expected at least {min}")
     } else if let Some(predicate) = what.strip_prefix("finally ") {
-        format!("expected `{predicate}` at the end of the run, but it was false")
+        let found = measured.strip_prefix("no: ").unwrap_or("it was false");
+        format!("expected `{predicate}` at the end of the run, but {found}")
     } else if let Some(predicate) = what.strip_prefix("sometimes ") {
         format!("expected `{predicate}` at some point, but it was never true")
     } else if let Some(predicate) = what.strip_prefix(NEVER) {

@@ -7,7 +7,7 @@
 
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::NodeId;
-use whitewater_sim::predicate::{Field, Mistake, Predicate, nearest};
+use whitewater_sim::predicate::{Condition, Field, Mistake, Predicate, nearest};
 use whitewater_sim::scenario::marker_names;
 use whitewater_sim::scene::Scene;
 
@@ -68,15 +68,17 @@ impl Trap {
         if let Some(watched) = text.strip_suffix(CHANGES).filter(|rest| rest.ends_with(' ')) {
             return Watched::parse(watched.trim_end(), nodes).map(Self::Changes);
         }
-        let predicate = Predicate::parse(text, &marker_names())?;
-        match predicate.highest_node().filter(|node| node.0 >= nodes) {
-            None => Ok(Self::Holds(predicate)),
-            Some(node) => {
-                let name = node.to_string();
-                Err(no_such_node(&name, text.find(&name).unwrap_or(0), nodes))
-            }
-        }
+        condition(text, nodes)?;
+        Predicate::parse(text, &marker_names()).map(Self::Holds)
     }
+}
+
+/// Parses a condition that names only nodes that exist.
+pub(super) fn condition(text: &str, nodes: u8) -> Result<Condition, Mistake> {
+    let condition = Condition::parse(text, &marker_names())?;
+    let Some(node) = condition.highest_node().filter(|node| node.0 >= nodes) else { return Ok(condition) };
+    let name = node.to_string();
+    Err(no_such_node(&name, text.find(&name).unwrap_or(0), nodes))
 }
 
 impl Watched {

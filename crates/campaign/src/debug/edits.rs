@@ -31,7 +31,7 @@ impl Debugger {
     pub(crate) fn act(&mut self, act: &Act, lasts: Option<Nanos>) -> Answer {
         let at = self.moment().time + 1;
         self.edit(act.clone(), at, lasts, |debugger| {
-            let number = debugger.plan.timeline.len() as u32;
+            let number = debugger.plan.actions().count() as u32;
             let is_it = |record: &Record| record.time == at && record.event() == TraceEvent::Act { number };
             let trace = &debugger.recording.verdict.trace;
             let place = trace.iter().position(is_it)?;
@@ -170,12 +170,14 @@ impl Debugger {
             .map_err(|refusal| refusal.to_string())?;
         self.breaks.iter_mut().zip(hits).for_each(|(one, hits)| one.hits = hits);
         (self.plan, self.recording, self.log, self.still) = (plan, recording, log, None);
-        Ok(())
+        self.refresh_condition_breaks()
     }
 
     fn edited(&self) -> Plan {
         let mut plan = self.recorded.clone();
-        plan.timeline.extend(self.edits.iter().map(|edit| edit.act.clone()));
+        // Entries that only carry an expectation stay at the end.
+        let end = plan.actions().count();
+        plan.timeline.splice(end..end, self.edits.iter().map(|edit| edit.act.clone()));
         plan
     }
 }

@@ -11,7 +11,7 @@
 //! |---|---|
 //! | the moments of a run, found in one pass | [`recording`] |
 //! | the cluster at one moment | [`still`] |
-//! | the conditions that stop a run | [`breakpoints`] |
+//! | the conditions that stop a run | [`breakpoints`], `conditions` |
 //! | the causes of a step, pending requests, messages on their way | [`causes`] |
 //! | commands and their parser | [`command`] |
 //! | changes to the run | `edits` |
@@ -19,11 +19,13 @@
 pub mod breakpoints;
 pub mod causes;
 pub mod command;
+mod conditions;
 mod edits;
 pub mod recording;
 pub mod still;
 
 pub use crate::debug::breakpoints as traps;
+pub use crate::debug::conditions::Input;
 
 use crate::debug::breakpoints::{Hit, Trap};
 use crate::debug::causes::{Airborne, Link, Pending, airborne, causes, pending};
@@ -38,6 +40,7 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::plan::Plan;
+use whitewater_sim::predicate::Condition;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::trace::NodeLog;
@@ -57,6 +60,7 @@ pub struct Debugger {
     exemptions: Exemptions,
     cursor: usize,
     breaks: Vec<Break>,
+    condition_breaks: Vec<ConditionBreak>,
     /// How many breaks were ever added.
     numbered: u32,
     /// The cluster at the moment that was shown last, so that it need not be computed again.
@@ -72,6 +76,18 @@ pub struct Break {
     pub trap: Trap,
     /// All moments of the current run at which the condition applies.
     pub hits: Vec<Hit>,
+}
+
+/// Like [`Break`], for any condition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ConditionBreak {
+    /// The number of the breakpoint, counted from 1.
+    pub number: u32,
+    /// The condition.
+    pub condition: Condition,
+    /// All moments of the current run at which it becomes true.
+    pub moments: Vec<usize>,
 }
 
 /// The answer to a command.
@@ -147,6 +163,7 @@ impl Debugger {
             exemptions: Exemptions::default(),
             cursor: 0,
             breaks: Vec::new(),
+            condition_breaks: Vec::new(),
             numbered: 0,
             still: None,
         })
@@ -259,9 +276,16 @@ impl Debugger {
         reasons
     }
 
+    /// Every hit: the number of the breakpoint, and the moment.
+    fn hits(&self) -> impl Iterator<Item = (u32, usize)> {
+        let traps = self.breaks.iter().flat_map(|one| one.hits.iter().map(|hit| (one.number, hit.moment)));
+        let conditions = self.condition_breaks.iter();
+        traps.chain(conditions.flat_map(|one| one.moments.iter().map(|moment| (one.number, *moment))))
+    }
+
     /// Every moment at which `continue` stops.
     fn stops(&self) -> impl Iterator<Item = usize> {
-        let hits = self.breaks.iter().flat_map(|one| one.hits.iter().map(|hit| hit.moment));
+        let hits = self.hits().map(|(_, moment)| moment);
         hits.chain(self.recording.findings().map(|(moment, _)| moment))
     }
 
@@ -282,13 +306,10 @@ impl Debugger {
             Goal::Time(time) => {
                 recording.moments.partition_point(|moment| moment.time <= time).saturating_sub(1)
             }
-            Goal::Hit(number) => {
-                let one = self.breaks.iter().find(|one| one.number == number);
-                match one.and_then(|one| one.hits.first()) {
-                    Some(hit) => hit.moment,
-                    None => return Answer::Cannot("the breakpoint is never hit in this run".to_owned()),
-                }
-            }
+            Goal::Hit(number) => match self.hits().find(|(of, _)| *of == number) {
+                Some((_, moment)) => moment,
+                None => return Answer::Cannot("the breakpoint is never hit in this run".to_owned()),
+            },
             Goal::Violation => match recording.findings().next() {
                 Some((moment, _)) => moment,
                 None => return Answer::Cannot("this run has no violation".to_owned()),
@@ -314,9 +335,10 @@ impl Debugger {
     }
 
     fn delete(&mut self, number: Option<u32>) -> Answer {
-        let before = self.breaks.len();
+        let before = self.breaks.len() + self.condition_breaks.len();
         self.breaks.retain(|one| number.is_some_and(|number| one.number != number));
-        match before - self.breaks.len() {
+        self.condition_breaks.retain(|one| number.is_some_and(|number| one.number != number));
+        match before - self.breaks.len() - self.condition_breaks.len() {
             0 => Answer::Cannot("no such breakpoint; see `breaks`".to_owned()),
             gone => Answer::Deleted(gone),
         }

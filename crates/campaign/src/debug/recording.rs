@@ -10,6 +10,7 @@ use std::ops::ControlFlow;
 use std::rc::Rc;
 use whitewater_check::types::Nanos;
 use whitewater_sim::plan::Plan;
+use whitewater_sim::predicate::Condition;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::Scene;
@@ -63,6 +64,24 @@ pub(crate) fn record(
     let recording = Recording { moments: moments(&scenes, &verdict), verdict };
     let hits = waits.into_iter().map(|wait| recording.placed(wait.into_hits())).collect();
     Ok((recording, log.take(), hits))
+}
+
+/// The numbers of the scenes in which a condition becomes true.
+pub(crate) fn rising_edges(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    stop_early: bool,
+    condition: Condition,
+) -> Result<Vec<usize>, Unsupported> {
+    let (mut number, mut held) = (0, false);
+    let (edges, _) = watch(runner, plan, &settings(stop_early), None, Vec::new(), move |edges, scene| {
+        let holds = scene.satisfies(&condition);
+        number += 1;
+        edges.extend((holds && !held).then_some(number));
+        held = holds;
+        ControlFlow::Continue(())
+    })?;
+    Ok(edges)
 }
 
 /// Runs a plan, calls `look` with every scene, and returns what `look` collected in `seen`.

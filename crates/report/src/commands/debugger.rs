@@ -1,5 +1,6 @@
 //! Turns the answers of the debugger into text.
 
+use crate::commands::breakpoints::{self, describe_hit, label};
 use crate::sections::explanation;
 use crate::sections::headline::heading;
 use crate::text::format::{counted, grouped, printable};
@@ -8,10 +9,9 @@ use crate::timeline::text::columns::Table;
 use crate::timeline::text::{line_at, logged_after, message_at};
 use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::debug::causes::{Airborne, Link, Pending};
-use whitewater_campaign::debug::command::{VERBS, Verb};
+use whitewater_campaign::debug::command::{Command, VERBS, Verb};
 use whitewater_campaign::debug::still::{NodeStill, Still};
-use whitewater_campaign::debug::traps::{Hit, Trap, Value, Watched, field_name};
-use whitewater_campaign::debug::{Answer, Break, Debugger, Reason};
+use whitewater_campaign::debug::{Answer, Debugger, Input, Reason};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
 use whitewater_sim::expectations::span;
@@ -35,12 +35,23 @@ pub fn prompt(debugger: &Debugger) -> String {
     format!("step {}, {}{left}> ", grouped(moment.step), span(moment.time))
 }
 
+/// Like [`answer`], with the breakpoints on conditions that `input` sets or lists.
+#[must_use]
+pub fn response(debugger: &Debugger, input: &Input, told: &Answer) -> Page {
+    let Answer::Breaks(breaks) = told else { return answer(debugger, told) };
+    let conditions = debugger.condition_breaks().iter().filter(|one| {
+        matches!(input, Input::BreakWhen(condition) if *condition == one.condition)
+            || matches!(input, Input::Command(Command::Breaks))
+    });
+    listed("no breakpoints", breakpoints::lines(breaks, conditions))
+}
+
 /// An answer as text.
 #[must_use]
 pub fn answer(debugger: &Debugger, answer: &Answer) -> Page {
     match answer {
         Answer::Here(reasons) => here(debugger, reasons),
-        Answer::Breaks(breaks) => listed("no breakpoints", breaks.iter().map(one_break)),
+        Answer::Breaks(breaks) => listed("no breakpoints", breakpoints::lines(breaks, [])),
         Answer::Deleted(count) => said(&format!("deleted {}", counted(*count as u64, "breakpoint"))),
         Answer::Nodes(still) => nodes(still),
         Answer::Node(still, node) => one_node(still, *node),
@@ -120,6 +131,9 @@ fn here(debugger: &Debugger, reasons: &[Reason]) -> Page {
     if let Some(more) = range.len().checked_sub(LINES).filter(|more| *more > 0) {
         page.plain(format!("  and {}", counted(more as u64, "more line"))).end_line();
     }
+    for one in debugger.condition_breaks().iter().filter(|one| one.moments.contains(&debugger.cursor())) {
+        label(&mut page, one.number, &one.condition.to_string()).end_line();
+    }
     reasons.iter().for_each(|why| _ = page.append(reason(debugger, why)));
     page
 }
@@ -127,11 +141,7 @@ fn here(debugger: &Debugger, reasons: &[Reason]) -> Page {
 fn reason(debugger: &Debugger, reason: &Reason) -> Page {
     let mut page = Page::new();
     match reason {
-        Reason::Trap(number, trap, hit) => {
-            page.plain("  ")
-                .add(Style::Notice, format!("breakpoint {number}"))
-                .plain(format!(": {}", closed(trap, hit)));
-        }
+        Reason::Trap(number, trap, hit) => _ = label(&mut page, *number, &describe_hit(trap, hit)),
         Reason::Finding(finding) => {
             page.plain("  ").add(Style::Bad, "FAIL ").add(Style::Strong, heading(finding.property));
             finding.facts.iter().for_each(|fact| {
@@ -177,50 +187,6 @@ fn left(debugger: &Debugger) -> Page {
     let mut page = here(debugger, &[]);
     page.plain("  ").add(Style::Notice, "run modified");
     page.plain(format!("; new result: {}", outcome(&debugger.recording().verdict))).end_line();
-    page
-}
-
-fn closed(trap: &Trap, hit: &Hit) -> String {
-    match trap {
-        Trap::Holds(predicate) => predicate.to_string(),
-        Trap::Changes(watched) => {
-            format!("{} {} -> {}", name(*watched), value(*watched, hit.before), value(*watched, hit.after))
-        }
-    }
-}
-
-fn name(watched: Watched) -> String {
-    match watched {
-        Watched::Leader => "leader".to_owned(),
-        Watched::Highest(field) => field_name(field).to_owned(),
-        Watched::OfNode(node, field) => format!("{node}.{}", field_name(field)),
-        Watched::Role(node) => format!("{node}.role"),
-        Watched::Up(node) => format!("{node}.up"),
-    }
-}
-
-fn value(watched: Watched, value: Value) -> String {
-    match (watched, value) {
-        (Watched::Leader, Some(slot)) => NodeId(slot as u8).to_string(),
-        (Watched::Leader, None) => "none".to_owned(),
-        (Watched::Up(_), up) => if up.is_some() { "up" } else { "down" }.to_owned(),
-        (Watched::Role(_), Some(0)) => "follower".to_owned(),
-        (Watched::Role(_), Some(1)) => "candidate".to_owned(),
-        (Watched::Role(_), Some(_)) => "leader".to_owned(),
-        (Watched::Highest(_) | Watched::OfNode(..), Some(number)) => number.to_string(),
-        (Watched::Highest(_) | Watched::OfNode(..) | Watched::Role(_), None) => "down".to_owned(),
-    }
-}
-
-fn one_break(one: &Break) -> Page {
-    let what = match &one.trap {
-        Trap::Holds(predicate) => predicate.to_string(),
-        Trap::Changes(watched) => format!("{} changes", name(*watched)),
-    };
-    let mut page = Page::new();
-    page.plain("  ").add(Style::Notice, format!("breakpoint {}", one.number));
-    let hits = counted(one.hits.len() as u64, "hit");
-    page.plain(format!(": {what}")).add(Style::Dim, format!("   {hits} in this run")).end_line();
     page
 }
 

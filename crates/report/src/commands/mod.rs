@@ -1,5 +1,6 @@
 //! The output of the other subcommands, one module each.
 
+mod breakpoints;
 pub mod check;
 pub mod debugger;
 pub mod explore;

@@ -3,7 +3,7 @@
 //! A wrong predicate is kept with its mistake. So `check` can report the mistake at its place in the string, together
 //! with all other mistakes.
 
-use crate::predicate::{Mistake, Predicate};
+use crate::predicate::{self, Compare, Group, Mistake, Predicate};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::markers::Marker;
@@ -16,12 +16,26 @@ pub fn marker_names() -> Vec<&'static str> {
 
 /// A predicate, or what is wrong with its text.
 #[derive(Clone, Debug)]
-pub(crate) struct Condition(pub(crate) Result<Predicate, Mistake>);
+pub(crate) struct Condition(pub(crate) Result<predicate::Condition, Mistake>);
 
 impl Condition {
-    /// The predicate.
+    fn parsed(&self) -> &predicate::Condition {
+        self.0.as_ref().expect("a file with a wrong predicate does not become a scenario")
+    }
+
+    /// The condition, if a [`Predicate`] can represent it.
+    pub(crate) fn basic(&self) -> Option<Predicate> {
+        self.parsed().as_predicate().cloned()
+    }
+
+    /// The condition, if a plan must carry it as an annotation.
+    pub(crate) fn annotation(&self) -> Option<predicate::Condition> {
+        Some(self.parsed()).filter(|parsed| parsed.as_predicate().is_none()).cloned()
+    }
+
+    /// The predicate of a trigger. If an annotation decides instead, it is always true.
     pub(crate) fn predicate(&self) -> Predicate {
-        self.0.clone().expect("a file with a wrong predicate does not become a scenario")
+        self.basic().unwrap_or(Predicate::Count(Group::Up, Compare::AtLeast, 0))
     }
 }
 
@@ -41,6 +55,6 @@ impl Visitor<'_> for ConditionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Condition, E> {
-        Ok(Condition(Predicate::parse(text, &marker_names())))
+        Ok(Condition(predicate::Condition::parse(text, &marker_names())))
     }
 }

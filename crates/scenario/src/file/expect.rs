@@ -5,7 +5,7 @@ use crate::file::condition::Condition;
 use crate::file::names::{MeasureName, PropertyName};
 use crate::measure::{Measure, Unit};
 use crate::model::plan;
-use crate::model::plan::Bound;
+use crate::model::plan::{Act, Annotated, Bound, Due, Quantifier, TimelineAct};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
@@ -85,16 +85,33 @@ impl Amount {
 }
 
 impl Expect {
-    /// The expectation in the plan of a run.
-    pub(crate) fn resolve(&self) -> plan::Expect {
-        match self {
+    /// The expectation in the plan of a run, unless it needs an annotation.
+    pub(crate) fn resolve(&self) -> Option<plan::Expect> {
+        Some(match self {
             Self::Violates(property) => plan::Expect::Violates(property.0),
             Self::LeaderWithin(time) => plan::Expect::LeaderWithin(time.0),
             Self::CommittedAtLeast(commands) => plan::Expect::CommittedAtLeast(*commands),
-            Self::Finally(condition) => plan::Expect::Finally(condition.predicate()),
-            Self::Sometimes(condition) => plan::Expect::Sometimes(condition.predicate()),
-            Self::Never(condition) => plan::Expect::Never(condition.predicate()),
+            Self::Finally(condition) => plan::Expect::Finally(condition.basic()?),
+            Self::Sometimes(condition) => plan::Expect::Sometimes(condition.basic()?),
+            Self::Never(condition) => plan::Expect::Never(condition.basic()?),
             Self::Measured(measured) => measured.resolve(),
+        })
+    }
+
+    /// The timeline entry that carries an expectation which `resolve` cannot represent.
+    pub(crate) fn annotation(&self) -> Option<TimelineAct> {
+        let (quantifier, condition) = self.condition()?;
+        let expect = Some((quantifier, condition.annotation()?));
+        let act = Annotated { act: Act::Nothing, id: None, when: None, expect }.into_act();
+        Some(TimelineAct { due: Due::At(0), act, lasts: None, standing: false, note: None })
+    }
+
+    pub(crate) fn condition(&self) -> Option<(Quantifier, &Condition)> {
+        match self {
+            Self::Finally(condition) => Some((Quantifier::Finally, condition)),
+            Self::Sometimes(condition) => Some((Quantifier::Sometimes, condition)),
+            Self::Never(condition) => Some((Quantifier::Never, condition)),
+            Self::Violates(_) | Self::LeaderWithin(_) | Self::CommittedAtLeast(_) | Self::Measured(_) => None,
         }
     }
 }

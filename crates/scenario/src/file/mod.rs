@@ -115,6 +115,10 @@ pub(crate) struct File {
     /// Additional assertions about the run.
     #[serde(default)]
     pub(crate) expect: Vec<Expect>,
+    /// How many runs it takes for a missed `sometimes` or `measured` to fail the scenario. With fewer, it is
+    /// reported as not checked. Ignored for a fixed seed. Default: 20 with `chaos`, otherwise 1.
+    #[schemars(extend("minimum" = 1, "maximum" = 1_000_000))]
+    pub(crate) min_runs: Option<u64>,
     /// Properties that are not checked in this scenario.
     #[serde(default)]
     pub(crate) waivers: Vec<Waiver>,
@@ -267,6 +271,10 @@ impl Start {
     ],
 ))]
 pub(crate) struct Entry {
+    /// A name for a client request, transfer, membership change or disk replacement, so that a predicate can
+    /// refer to it: `completed(ID)`.
+    #[schemars(extend("pattern" = "^[A-Za-z_][A-Za-z0-9_]{0,63}$"))]
+    pub(crate) id: Option<String>,
     /// Run at this virtual time, measured from the start of the run.
     pub(crate) at: Option<Draw<Time>>,
     /// Run when this predicate is true. It is evaluated only after the previous entry has run.

@@ -4,6 +4,7 @@
 
 use crate::duration::Time;
 use crate::family::Family;
+use crate::file::condition::Condition;
 use crate::file::distribution::Spread;
 use crate::file::draw::{Draw, Drawing};
 use crate::file::expect::Expect;
@@ -11,7 +12,7 @@ use crate::file::probability::Probability;
 use crate::file::{Chaos, Clock, CrashLeaves, Entry, File, Link, Network, Pick, SeedsMode, Start};
 use crate::model::plan;
 use crate::model::plan::{
-    ClockPlan, DiskPlan, Due, LinkPlan, NetworkPlan, Plan, Stored, Strikes, TimelineAct, Timing,
+    Annotated, ClockPlan, DiskPlan, Due, LinkPlan, NetworkPlan, Plan, Stored, Strikes, TimelineAct, Timing,
 };
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
@@ -70,12 +71,13 @@ impl File {
             expect: self
                 .expect
                 .iter()
-                .map(Expect::resolve)
+                .filter_map(Expect::resolve)
                 .filter(|one| self.network.can_meet(one))
                 .collect(),
             free: self.seeds == SeedsMode::Free,
             drawn: Vec::new(),
         };
+        plan.timeline.extend(self.expect.iter().filter_map(Expect::annotation));
         plan.drawn = std::mem::replace(d, Drawing::new(seed)).into_drawn();
         plan
     }
@@ -173,6 +175,8 @@ impl Entry {
             Some(condition) => Due::Whenever(condition.predicate(), after.unwrap_or(0)),
         };
         let act = self.act.as_ref().map_or(plan::Act::Nothing, |act| act.resolve(d, &path.field("do")));
+        let when = self.when.as_ref().and_then(Condition::annotation);
+        let act = Annotated { act, id: self.id.clone(), when, expect: None }.into_act();
         TimelineAct { due, act, lasts, standing: self.standing, note: self.note.clone() }
     }
 }
@@ -188,6 +192,12 @@ impl Chaos {
         let mut pick = each(&self.pick, &path.field("pick"), |pick, path| pick.resolve(d, path));
         if self.swarm {
             switch_off(&mut pick, d, &path.field("swarm"));
+        }
+        if let Some(when) = self.when.as_ref().and_then(Condition::annotation) {
+            for plan::Pick { act, .. } in &mut pick {
+                *act = Annotated { act: act.clone(), id: None, when: Some(when.clone()), expect: None }
+                    .into_act();
+            }
         }
         plan::Chaos { pace, pick }
     }

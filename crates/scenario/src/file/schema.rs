@@ -280,8 +280,11 @@ impl JsonSchema for Condition {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         let description = format!(
             "A condition on the cluster: `leader elected`, `logs equal`, `count(leaders) > 1` (also \
-             candidates, followers, up, down), `term > 5` (also commit, applied, last; the max over live \
-             nodes), `n3.commit >= 10` or `n3.role == leader`. Combine them with `and`, `or`, `not` and \
+             candidates, followers, up, down, voters, learners, outsiders), `term > 5` (also commit, applied, \
+             last; the max over live nodes), `n3.commit >= 10`, `n3.commit >= leader.commit - 5`, \
+             `n3.role == leader` (also candidate, follower, voter, learner, outsider), `joint`, or \
+             `completed(ID)` and its synonym `answered(ID)`, optionally followed by `within 100ms`. \
+             Combine them with `and`, `or`, `not` and \
              parentheses. The name of a marker is true once that event has occurred: {}.",
             marker_names().join(", ")
         );

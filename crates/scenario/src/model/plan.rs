@@ -4,7 +4,8 @@
 //! to event is still drawn, such as latencies, random faults and targets.
 
 pub use crate::model::action::{
-    Act, Ask, Change, Direction, Interference, MessagePick, Messages, Nth, Order, Target, Traffic,
+    Act, Annotated, Ask, Change, Direction, Endpoint, Interference, MessagePick, Messages, Nth, Order,
+    Quantifier, Straggle, Target, Traffic,
 };
 
 use crate::measure::Measure;
@@ -62,13 +63,6 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Returns true if any act waits for a marker.
-    #[must_use]
-    pub fn waits_for_marker(&self) -> bool {
-        let waits = |chaos: &Chaos| matches!(&chaos.pace, Strikes::When(when, _) if when.reads_markers());
-        self.timeline.iter().any(TimelineAct::reads_markers) || self.chaos.iter().any(waits)
-    }
-
     /// The members that the cluster begins with, if it can change them.
     #[must_use]
     pub fn founders(&self) -> Option<Membership> {
@@ -306,13 +300,6 @@ pub struct TimelineAct {
     pub standing: bool,
     /// A remark that the trace shows when the act is done.
     pub note: Option<String>,
-}
-
-impl TimelineAct {
-    /// Returns true if the act waits for a marker.
-    fn reads_markers(&self) -> bool {
-        self.due.condition().is_some_and(|(predicate, _)| predicate.reads_markers())
-    }
 }
 
 /// When an act is due.

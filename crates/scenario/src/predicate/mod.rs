@@ -4,32 +4,41 @@
 //! either    = both { "or" both }
 //! both      = denial { "and" denial }
 //! denial    = "not" denial | "(" either ")" | fact
-//! fact      = "leader" "elected" | "logs" "equal"
-//!           | "count" "(" group ")" compare number
-//!           | field compare number                  the highest among the live nodes
-//!           | node "." field compare number
+//! fact      = "leader" "elected" | "logs" "equal" | "joint"
+//!           | quantity [ offset ] compare ( quantity | number ) [ offset ]
 //!           | node "." "role" ("==" | "!=") role
+//!           | ("completed" | "answered") "(" id ")" [ "within" duration ]
 //!           | marker                                it was seen in this run
-//! group     = "leaders" | "candidates" | "followers" | "up" | "down"
+//! quantity  = "count" "(" group ")"
+//!           | field                                 the highest among the live nodes
+//!           | ( node | "leader" ) "." field
+//! offset    = ("+" | "-") number
+//! group     = "leaders" | "candidates" | "followers" | "up" | "down" | "voters" | "learners" | "outsiders"
 //! field     = "term" | "commit" | "applied" | "last"
 //! compare   = "==" | "!=" | ">=" | "<=" | ">" | "<"
-//! role      = "leader" | "candidate" | "follower"
+//! role      = "leader" | "candidate" | "follower" | "voter" | "learner" | "outsider"
 //! node      = "n1" .. "n63"
 //! ```
 //!
 //! A crashed node has no memory, so no comparison about it holds, not even `!=`. A predicate may be evaluated after
 //! every step, so [`Predicate::holds`] allocates nothing. Predicates see a cluster only as a [`ClusterView`].
+//!
+//! [`Condition`] represents the whole grammar. [`Predicate`] lacks membership, requests, and comparisons with
+//! anything but a number.
 
 mod aspects;
+mod condition;
 mod parse;
 mod show;
 
 pub use crate::syntax::lexer::Mistake;
 pub use crate::syntax::suggest::nearest;
 pub use aspects::Aspects;
+pub use condition::Condition;
 
+use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
-use whitewater_check::types::{Index, NodeId, Term};
+use whitewater_check::types::{Index, Nanos, NodeId, Term};
 
 /// A node as a predicate sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,6 +70,17 @@ pub trait ClusterView {
 
     /// How often a marker occurred in this run. `index` is its position among the names that the parser was given.
     fn marker(&self, index: usize) -> u64;
+
+    /// The latest committed configuration. By default all nodes are voters.
+    fn committed_configuration(&self) -> Membership {
+        Membership::of_first(self.nodes() as u32)
+    }
+
+    /// How long the request of the timeline entry `id` took; `None` until it has completed.
+    fn completion_time(&self, id: &str) -> Option<Nanos> {
+        let _ = id;
+        None
+    }
 }
 
 /// A set of nodes that can be counted.
@@ -151,9 +171,7 @@ impl Predicate {
             Self::LogsEqual => cluster.logs_equal(),
             Self::Marker { index, .. } => cluster.marker(*index) > 0,
             Self::Count(group, compare, n) => compare.holds(group.count(cluster), *n),
-            Self::Highest(field, compare, n) => {
-                compare.holds(live(cluster).map(|node| field.of(node)).max().unwrap_or(0), *n)
-            }
+            Self::Highest(field, compare, n) => compare.holds(field.highest(cluster), *n),
             Self::OfNode(node, field, compare, n) => {
                 alive(cluster, *node).is_some_and(|node| compare.holds(field.of(node), *n))
             }
@@ -216,6 +234,10 @@ impl Group {
 }
 
 impl Field {
+    fn highest(self, cluster: &impl ClusterView) -> u64 {
+        live(cluster).map(|node| self.of(node)).max().unwrap_or(0)
+    }
+
     fn of(self, node: NodeView) -> u64 {
         match self {
             Self::Term => node.term,
@@ -227,7 +249,7 @@ impl Field {
 }
 
 impl Compare {
-    fn holds(self, a: u64, b: u64) -> bool {
+    fn holds<T: Copy + Ord>(self, a: T, b: T) -> bool {
         match self {
             Self::Equal => a == b,
             Self::NotEqual => a != b,

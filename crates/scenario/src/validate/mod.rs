@@ -7,6 +7,7 @@
 mod action;
 mod capsule;
 mod clients;
+mod conditions;
 mod expect;
 mod start;
 mod targets;
@@ -15,7 +16,7 @@ mod values;
 mod warn;
 
 use crate::duration::DAY;
-use crate::file::condition::Condition;
+use crate::file::draw::Draw;
 use crate::file::system::at_option;
 use crate::file::target::highest;
 use crate::file::{Clock, File, Link, MOST_KEYS, SeedsMode};
@@ -103,9 +104,11 @@ impl Checker<'_> {
         self.each(&file.clients, &root.field("clients"), Self::clients);
         self.all_clients(&file.clients, &root.field("clients"));
         self.each(&file.timeline, &root.field("timeline"), Self::entry);
+        self.ids(&file.timeline, &root.field("timeline"));
         self.each(&file.chaos, &root.field("chaos"), Self::chaos);
         self.measures(&file.measure, &root.field("measure"));
         self.each(&file.expect, &root.field("expect"), Self::expectation);
+        self.at_most(&root.field("min_runs"), file.min_runs.map(Draw::Plain).as_ref(), 1, 1_000_000);
         self.each(&file.waivers, &root.field("waivers"), |checker, one, path| {
             checker.exemption(one.resolve().err(), path)
         });
@@ -196,18 +199,6 @@ impl Checker<'_> {
 
     fn cluster(&self) -> String {
         format!("{} node{}", self.nodes, if self.nodes == 1 { "" } else { "s" })
-    }
-
-    fn condition(&mut self, path: &Path<'_>, condition: &Condition) {
-        match &condition.0 {
-            Ok(predicate) => self.named(path, predicate.highest_node().map_or(0, NodeId::bit)),
-            Err(mistake) => {
-                let range = self.within(path, mistake.at, mistake.width);
-                let problem =
-                    Problem { help: mistake.help.clone(), ..Problem::new(range, mistake.message.clone()) };
-                self.problems.push(problem);
-            }
-        }
     }
 
     fn each<T>(&mut self, list: &[T], path: &Path<'_>, judge: impl Fn(&mut Self, &T, &Path<'_>)) {

@@ -25,6 +25,7 @@ impl Checker<'_> {
         self.slow_disk(file, root);
         self.endless_tie(file, root);
         self.aims(file, root);
+        self.fixed_configuration(file, &root.field("expect"));
         let links = root.field("network");
         self.each(&file.network.links, &links.field("links"), Self::idle_link);
     }

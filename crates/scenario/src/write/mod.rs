@@ -33,6 +33,7 @@ const SYSTEM: &str = "whitewater";
 
 /// The text of a file with this plan.
 pub(crate) fn written(plan: &Plan, found: Option<&Found>, about: &str, exemptions: &Exemptions) -> String {
+    let plan = &plan.without_unknown_ids();
     let mut file = object([
         ("version", number(VERSION)),
         ("name", Json::text(&plan.name)),
@@ -56,7 +57,7 @@ pub(crate) fn written(plan: &Plan, found: Option<&Found>, about: &str, exemption
         ("clock", clock(&plan.clock)),
         ("start", list(plan.stored.iter().map(stored))),
         ("clients", list(plan.clients.iter().map(clients))),
-        ("timeline", list(plan.timeline.iter().map(entry))),
+        ("timeline", list(plan.actions().map(entry))),
         ("chaos", list(plan.chaos.iter().map(chaos))),
     ];
     for (name, part) in parts {
@@ -67,7 +68,10 @@ pub(crate) fn written(plan: &Plan, found: Option<&Found>, about: &str, exemption
     }
     let measures = plan.measures.iter().map(|measure| Json::text(measure.name()));
     push_filled(&mut file, "measure", list(measures));
-    push_filled(&mut file, "expect", list(plan.expect.iter().map(expectation)));
+    let conditions = plan
+        .expected_conditions()
+        .map(|(quantifier, condition)| object([(quantifier.name(), Json::text(&condition.to_string()))]));
+    push_filled(&mut file, "expect", list(plan.expect.iter().map(expectation).chain(conditions)));
     write_exemptions(&mut file, exemptions);
     found.iter().for_each(|found| file.push("found", found.json()));
     file.file()

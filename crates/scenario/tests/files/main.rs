@@ -1,6 +1,7 @@
 //! Scenario files: what they mean, what is refused and how, and what is written back.
 
 mod acts;
+mod conditions;
 mod distribution;
 mod hostile;
 mod json5;

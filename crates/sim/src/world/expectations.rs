@@ -4,11 +4,12 @@ pub use crate::text::span;
 pub use crate::verdict::{JUDGE_DECIDES, SETTLES, SETTLES_IF_IT_CAN};
 
 use crate::measure::{Histogram, Measure, Unit};
-use crate::plan::{Bound, Expect};
+use crate::plan::{Bound, Expect, Quantifier};
 use crate::replica::System;
-use crate::verdict::{Measured, NEVER, TERMINATES, TIMELINE_RUNS, VIOLATES};
+use crate::verdict::{Measured, TERMINATES, TIMELINE_RUNS, VIOLATES};
 use crate::world::World;
 use crate::world::failures::expects_violation;
+use crate::world::watch::Expected;
 use whitewater_check::property::Property;
 
 impl<S: System> World<S> {
@@ -17,15 +18,14 @@ impl<S: System> World<S> {
     pub(crate) fn measure(&self, has_ended: bool) -> Vec<Measured> {
         let violated = self.violated();
         let stalled = self.stalled();
-        let is_judged = |expect: &Expect| stalled.is_none() || !matches!(expect, Expect::Finally(_));
-        let mut measured: Vec<Measured> = self
-            .plan
-            .expect
-            .iter()
-            .enumerate()
-            .filter(|(_, expect)| is_judged(expect))
-            .map(|(number, expect)| self.measure_one(number, expect))
-            .collect();
+        let is_judged =
+            |one: &&Expected| stalled.is_none() && has_ended || one.quantifier != Quantifier::Finally;
+        let conditions = self.watch.expected.iter().filter(is_judged);
+        let mut numbered: Vec<_> = conditions.map(|one| (one.number, self.measure_condition(one))).collect();
+        let others = self.plan.expect.iter().enumerate();
+        numbered.extend(others.filter_map(|(number, expect)| Some((number, self.measure_value(expect)?))));
+        numbered.sort_by_key(|(number, _)| *number);
+        let mut measured: Vec<Measured> = numbered.into_iter().map(|(_, one)| one).collect();
         measured
             .extend(self.excuse().map(|excuse| Measured { held: true, ..own(SETTLES_IF_IT_CAN, excuse) }));
         if violated.is_some() || expects_violation(&self.plan) {
@@ -59,12 +59,12 @@ impl<S: System> World<S> {
         self.violated().into_iter().chain(stalled).chain(early).collect()
     }
 
-    fn measure_one(&self, number: usize, expect: &Expect) -> Measured {
+    /// Measures an expectation, unless it is on a condition.
+    fn measure_value(&self, expect: &Expect) -> Option<Measured> {
         let tally = &self.environment.tally;
-        let seen = self.watch.first_seen(number);
         let once =
             |held: bool, what: String, measured: String| Measured { what, measured, held, over_seeds: false };
-        match expect {
+        Some(match expect {
             Expect::Violates(property) => {
                 let found = self.found();
                 let held = found.contains(property);
@@ -84,29 +84,30 @@ impl<S: System> World<S> {
                 let commits = tally.commits.saturating_sub(self.committed_probes());
                 once(commits >= *least, format!("committed at least {least}"), commits.to_string())
             }
-            Expect::Finally(predicate) => {
-                let held = predicate.holds(&self.view());
-                once(held, format!("finally {predicate}"), if held { "yes" } else { "no" }.to_owned())
-            }
-            Expect::Sometimes(predicate) => {
-                let measured = seen.map_or("never".to_owned(), |time| format!("first at {}", span(time)));
-                let over_seeds = self.plan.free;
-                Measured {
-                    what: format!("sometimes {predicate}"),
-                    measured,
-                    held: seen.is_some(),
-                    over_seeds,
-                }
-            }
             Expect::Measured { measure, percent, bound } => {
                 let values = self.environment.gauges.of(*measure);
                 bounded(*measure, *percent, *bound, values, self.plan.free)
             }
-            Expect::Never(predicate) => {
-                let measured = seen.map_or("never".to_owned(), |time| format!("at {}", span(time)));
-                once(seen.is_none(), format!("{NEVER}{predicate}"), measured)
-            }
-        }
+            Expect::Finally(_) | Expect::Sometimes(_) | Expect::Never(_) => return None,
+        })
+    }
+
+    fn measure_condition(&self, expected: &Expected) -> Measured {
+        let Expected { quantifier, condition, first_seen, .. } = expected;
+        let seen = |at: &str| first_seen.map_or("never".to_owned(), |time| format!("{at} {}", span(time)));
+        let (held, measured) = if *quantifier == Quantifier::Sometimes {
+            (first_seen.is_some(), seen("first at"))
+        } else if *quantifier == Quantifier::Never {
+            (first_seen.is_none(), seen("at"))
+        } else if condition.holds(&self.view()) {
+            (true, "yes".to_owned())
+        } else if condition.as_predicate().is_some() {
+            (false, "no".to_owned())
+        } else {
+            (false, format!("no: {}", condition.values(&self.view()).join(", ")))
+        };
+        let over_seeds = self.plan.free && *quantifier == Quantifier::Sometimes;
+        Measured { what: format!("{} {condition}", quantifier.name()), measured, held, over_seeds }
     }
 }
 

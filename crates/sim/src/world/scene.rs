@@ -9,7 +9,7 @@ pub use crate::contract_types::Leases;
 use crate::environment::Environment;
 use crate::node::disk::{Condition, Disk};
 use crate::node::process::{Process, TimerState};
-use crate::predicate::Predicate;
+use crate::predicate::{self, Predicate};
 use crate::queue::event::Scheduled;
 use crate::record::contents::Content;
 use crate::record::trace::{DiskState, NodeLog};
@@ -110,6 +110,11 @@ pub trait Scene {
 
     /// Returns true if a predicate holds now.
     fn holds(&self, predicate: &Predicate) -> bool;
+
+    /// Like [`Scene::holds`], for any condition. By default, one that is not a [`Predicate`] is false.
+    fn satisfies(&self, condition: &predicate::Condition) -> bool {
+        condition.as_predicate().is_some_and(|predicate| self.holds(predicate))
+    }
 
     /// What the checks have found so far.
     fn findings(&self) -> Option<&Findings> {
@@ -291,6 +296,10 @@ impl<R: Replica> Scene for View<'_, R> {
 
     fn holds(&self, predicate: &Predicate) -> bool {
         predicate.holds(self)
+    }
+
+    fn satisfies(&self, condition: &predicate::Condition) -> bool {
+        condition.holds(self)
     }
 
     fn findings(&self) -> Option<&Findings> {

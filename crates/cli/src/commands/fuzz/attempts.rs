@@ -128,7 +128,7 @@ impl SavedFailure {
     /// Returns true if the expectations of the plan are what is tested. They were written for its own length
     /// and timing.
     fn tests_expectations(&self) -> bool {
-        self.found.as_ref().map_or(!self.recorded.expect.is_empty(), Found::is_unmet_expectation)
+        self.found.as_ref().map_or(self.recorded.has_expectations(), Found::is_unmet_expectation)
     }
 
     /// Returns true if the capsule records an unmet expectation of a scenario that has changed since. Editing

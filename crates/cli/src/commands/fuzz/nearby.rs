@@ -24,7 +24,7 @@ pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
     let has_leases = option("lease_reads").any(|value| value > 0);
     let drift = u64::from(plan.clock.drift_ppm);
     let (mut slowest, mut fastest) = (MILLION.saturating_sub(drift), MILLION + drift);
-    for action in actions {
+    for action in actions.map(Act::bare) {
         if matches!(action, Act::Wipe(_)) || has_leases && matches!(action, Act::Jump(..)) {
             return false;
         }

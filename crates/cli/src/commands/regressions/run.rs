@@ -134,7 +134,10 @@ impl Target<'_> {
 
     /// The plan for the current system, planted bug and assumptions.
     fn retarget(&self, mut plan: Plan, keeps_expectations: bool) -> Plan {
-        plan.expect.retain(|expect| keeps_expectations && !matches!(expect, Expect::Violates(_)));
+        if !keeps_expectations {
+            plan = plan.without_expectations();
+        }
+        plan.expect.retain(|expect| !matches!(expect, Expect::Violates(_)));
         plan.system.bug.clone_from(&self.asked.overrides.bug);
         if plan.system.name != self.system.name {
             // Another system need not have the same tuning options, but the failure may depend on those it has.

@@ -16,9 +16,8 @@ use std::io::{self, BufRead, IsTerminal};
 use std::path::Path;
 use std::slice;
 use whitewater_campaign::debug::command::{Command, Goal};
-use whitewater_campaign::debug::traps::Trap;
-use whitewater_campaign::debug::{Answer, Debugger};
-use whitewater_report::debug::{answer, cannot, mistaken, prompt};
+use whitewater_campaign::debug::{Answer, Debugger, Input};
+use whitewater_report::debug::{answer, cannot, mistaken, prompt, response};
 use whitewater_report::page::{Page, Style};
 use whitewater_sim::predicate::Mistake;
 
@@ -31,9 +30,9 @@ const PASSING_HINT: &str = "  Type `s` to step, `g STEP` to jump, `p` to see the
 /// The debugger commands from the command line. They are parsed before anything runs.
 pub(crate) struct Script {
     /// Commands that go to the first place.
-    opening: Vec<Command>,
+    opening: Vec<Input>,
     /// Commands to carry out there, each with its text.
-    exec: Vec<(String, Command)>,
+    exec: Vec<(String, Input)>,
     /// Whether to read more commands from standard input.
     interactive: bool,
 }
@@ -52,14 +51,14 @@ impl Script {
     pub(crate) fn of(replay: &Replay, nodes: u8) -> Result<Self, Exit> {
         let mut opening = Vec::new();
         if let Some(text) = &replay.break_at {
-            let trap = Trap::parse(text, nodes).map_err(|mistake| refuse("--break", text, &mistake))?;
-            opening.extend([Command::Break(trap), Command::Go(Goal::Hit(1))]);
+            let trap = Input::breakpoint(text, nodes).map_err(|mistake| refuse("--break", text, &mistake))?;
+            opening.extend([trap, Command::Go(Goal::Hit(1)).into()]);
         }
-        opening.extend(replay.to.map(|step| Command::Go(Goal::Step(step))));
+        opening.extend(replay.to.map(|step| Input::from(Command::Go(Goal::Step(step)))));
         let exec = replay.exec.as_deref().unwrap_or("").split(';');
         let exec = exec.filter_map(|text| {
             let text = text.trim();
-            let read = Command::parse(text, nodes).map_err(|mistake| refuse("--exec", text, &mistake));
+            let read = Input::parse(text, nodes).map_err(|mistake| refuse("--exec", text, &mistake));
             read.transpose().map(|read| read.map(|command| (text.to_owned(), command)))
         });
         Ok(Self { opening, exec: exec.collect::<Result<_, _>>()?, interactive: replay.interactive })
@@ -78,7 +77,7 @@ pub(crate) struct Session<'a> {
     /// The capsule, which must never be overwritten.
     capsule: &'a Path,
     /// The command that an empty line repeats.
-    last: Option<Command>,
+    last: Option<Input>,
 }
 
 impl<'a> Session<'a> {
@@ -90,7 +89,7 @@ impl<'a> Session<'a> {
     /// Carries out the commands of the script, then those from standard input.
     pub(crate) fn run(mut self, script: &Script) {
         for command in &script.opening {
-            if let told @ Answer::Cannot(_) = self.debugger.obey(command) {
+            if let told @ Answer::Cannot(_) = self.debugger.execute(command) {
                 self.output.page(&answer(&self.debugger, &told));
             }
         }
@@ -115,7 +114,7 @@ impl<'a> Session<'a> {
     fn arrived(&mut self, interactive: bool) {
         let lines = if interactive { 0 } else { usize::MAX };
         for command in [Command::Trace(lines), Command::Where, Command::Print(None)] {
-            self.obey(&command);
+            self.obey(&command.into());
         }
     }
 
@@ -163,7 +162,7 @@ impl<'a> Session<'a> {
 
     /// Carries out a line. Returns true if it ends the session.
     fn line(&mut self, line: &str) -> bool {
-        match Command::parse(line, self.debugger.plan().nodes) {
+        match Input::parse(line, self.debugger.plan().nodes) {
             Ok(Some(command)) => {
                 self.last = Some(command.clone());
                 self.obey(&command)
@@ -177,11 +176,11 @@ impl<'a> Session<'a> {
     }
 
     /// Carries out a command and prints the answer. Returns true if it ends the session.
-    fn obey(&mut self, command: &Command) -> bool {
-        let told = self.debugger.obey(command);
+    fn obey(&mut self, command: &Input) -> bool {
+        let told = self.debugger.execute(command);
         let refused =
             if let Answer::Save(file, text) = &told { self.save(Path::new(file), text).err() } else { None };
-        let page = refused.map_or_else(|| answer(&self.debugger, &told), |why| cannot(&why));
+        let page = refused.map_or_else(|| response(&self.debugger, command, &told), |why| cannot(&why));
         self.output.page(&page);
         told == Answer::Quit
     }

@@ -22,6 +22,8 @@
 //!   in a term, and an entry may remain on less than a majority. Only a scenario that says `beyond_raft` can wipe a
 //!   disk.
 
+mod written;
+
 use crate::chance::{Key, between};
 use crate::contract_types::{HardState, Snapshot, TornRecord, breach};
 use crate::distribution::Distribution;

@@ -1,44 +1,68 @@
 //! Watches the expectations `sometimes` and `never` while the run goes on. They apply only to the time before the
 //! settle phase.
 
+mod completions;
+
 use crate::environment::Environment;
-use crate::plan::{Expect, Plan};
-use crate::predicate::{Aspects, ClusterView, NodeView};
+use crate::plan::{Expect, Plan, Quantifier};
+use crate::predicate::{Aspects, ClusterView, Condition, NodeView};
 use crate::replica::{Replica, System};
 use crate::world::World;
+use completions::Completions;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{Nanos, NodeId};
 
-/// When the predicate of each expectation first held. Only `sometimes` and `never` are watched.
+/// What the expectations of a run have seen.
 #[derive(Debug)]
 pub(crate) struct Watch {
-    seen: Vec<Option<Nanos>>,
-    /// The watched expectations whose predicates have not held yet, with what each predicate reads.
-    open: Vec<(usize, Aspects)>,
-    /// What all of these predicates read.
+    /// The expectations on conditions: those of `Plan::expect`, then the others.
+    pub expected: Vec<Expected>,
+    /// What is read by the conditions that are still watched.
     reads: Aspects,
     /// The markers that had occurred at the last check, as a set.
     markers: u32,
+    pub completions: Completions,
+}
+
+/// A `finally`, `sometimes` or `never`.
+#[derive(Debug)]
+pub(crate) struct Expected {
+    /// Its position among all expectations.
+    pub number: usize,
+    pub quantifier: Quantifier,
+    pub condition: Condition,
+    /// When the condition first held. `finally` is not watched.
+    pub first_seen: Option<Nanos>,
+    /// What the condition reads, as long as it is watched.
+    reads: Aspects,
 }
 
 impl Watch {
-    /// Begins to watch the expectations of a plan.
+    /// Begins to watch the expectations of a plan, which still has its annotations.
     pub(crate) fn new(plan: &Plan) -> Self {
-        let watched = |(number, expect): (usize, &Expect)| {
-            let (Expect::Sometimes(predicate) | Expect::Never(predicate)) = expect else { return None };
-            Some((number, predicate.reads()))
-        };
-        let open: Vec<_> = plan.expect.iter().enumerate().filter_map(watched).collect();
-        let reads = open.iter().fold(Aspects::NOTHING, |all, &(_, reads)| all | reads);
-        Self { seen: vec![None; plan.expect.len()], open, reads, markers: 0 }
+        let basic = plan.expect.iter().map(|expect| match expect {
+            Expect::Finally(predicate) => Some((Quantifier::Finally, Condition::from(predicate.clone()))),
+            Expect::Sometimes(predicate) => Some((Quantifier::Sometimes, predicate.clone().into())),
+            Expect::Never(predicate) => Some((Quantifier::Never, predicate.clone().into())),
+            Expect::Violates(_)
+            | Expect::LeaderWithin(_)
+            | Expect::CommittedAtLeast(_)
+            | Expect::Measured { .. } => None,
+        });
+        let all = basic.chain(plan.expected_conditions().cloned().map(Some)).enumerate();
+        let expected = Vec::from_iter(all.filter_map(|(number, one)| {
+            let (quantifier, condition) = one?;
+            let reads = if quantifier == Quantifier::Finally { Aspects::NOTHING } else { condition.reads() };
+            Some(Expected { number, quantifier, condition, first_seen: None, reads })
+        }));
+        Self { reads: read_by(&expected), expected, markers: 0, completions: Completions::new(plan) }
     }
+}
 
-    /// When the predicate of an expectation first held.
-    pub(crate) fn first_seen(&self, number: usize) -> Option<Nanos> {
-        self.seen[number]
-    }
+fn read_by(expected: &[Expected]) -> Aspects {
+    expected.iter().fold(Aspects::NOTHING, |all, one| all | one.reads)
 }
 
 impl<S: System> World<S> {
@@ -46,6 +70,9 @@ impl<S: System> World<S> {
     /// that may have changed.
     #[inline]
     pub(crate) fn watch(&mut self) {
+        if self.watch.completions.any_pending() {
+            self.poll_completions();
+        }
         if self.spectator.is_some() {
             self.show();
         }
@@ -56,6 +83,14 @@ impl<S: System> World<S> {
         }
         if self.environment.news != Aspects::NOTHING && self.settle.is_none() {
             self.watch_news();
+        }
+    }
+
+    /// Must be called when a client has received a response, which is neither a step nor an action.
+    #[inline]
+    pub(crate) fn watch_answer(&mut self) {
+        if self.watch.completions.any_pending() && self.poll_completions() {
+            self.watch();
         }
     }
 
@@ -72,19 +107,14 @@ impl<S: System> World<S> {
 
     /// Evaluates the predicates of expectations that may have changed.
     fn watch_expectations(&mut self, news: Aspects) {
-        let mut open = std::mem::take(&mut self.watch.open);
-        open.retain(|&(number, reads)| {
-            let (Expect::Sometimes(predicate) | Expect::Never(predicate)) = &self.plan.expect[number] else {
-                return false;
-            };
-            let holds = reads.meets(news) && predicate.holds(&self.view());
-            if holds {
-                self.watch.seen[number] = Some(self.environment.now);
+        let mut expected = std::mem::take(&mut self.watch.expected);
+        for one in &mut expected {
+            if one.reads.meets(news) && one.condition.holds(&self.view()) {
+                (one.first_seen, one.reads) = (Some(self.environment.now), Aspects::NOTHING);
             }
-            !holds
-        });
-        self.watch.reads = open.iter().fold(Aspects::NOTHING, |all, &(_, reads)| all | reads);
-        self.watch.open = open;
+        }
+        self.watch.reads = read_by(&expected);
+        self.watch.expected = expected;
     }
 
     /// The cluster as predicates see it.
@@ -93,6 +123,7 @@ impl<S: System> World<S> {
             environment: &self.environment,
             replicas: &self.replicas,
             committed: self.roster.committed.members(),
+            completions: &self.watch.completions,
         }
     }
 }
@@ -103,6 +134,7 @@ pub(crate) struct View<'a, R: Replica> {
     pub replicas: &'a [Option<R>],
     /// The last committed configuration.
     pub committed: Membership,
+    completions: &'a Completions,
 }
 
 impl<R: Replica> ClusterView for View<'_, R> {
@@ -148,6 +180,14 @@ impl<R: Replica> ClusterView for View<'_, R> {
                     .is_none_or(|term| replica.term(covered).is_none_or(|other| term == other))
                 && (covered..last).rev().all(|before| first.entry(before + 1) == replica.entry(before + 1))
         })
+    }
+
+    fn committed_configuration(&self) -> Membership {
+        self.committed
+    }
+
+    fn completion_time(&self, id: &str) -> Option<Nanos> {
+        self.completions.time_of(id)
     }
 
     fn marker(&self, marker: usize) -> u64 {

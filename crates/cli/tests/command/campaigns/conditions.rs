@@ -1,0 +1,88 @@
+//! Conditions on membership, other nodes and requests: in triggers, expectations, capsules and the debugger.
+
+use crate::common::{folder_with, stdout, text, whitewater};
+use std::fs;
+use std::path::PathBuf;
+
+/// Three voters led by n1, and the outsider n4.
+fn scenario(test: &str, timeline: &str, rest: &str) -> PathBuf {
+    let file = format!(
+        r#"{{ version: 1, name: "a", about: "A.", nodes: 4, seed: 1, run_for: "2s", network: {{ latency: "2ms" }},
+        system: {{ whitewater: {{ members: 3 }} }},
+        timeline: [{{ at: "10ms", do: {{ timeout: {{ node: "n1" }} }} }}, {timeline}], {rest} }}"#
+    );
+    folder_with(test, &[("a.json", &file)]).join("a.json")
+}
+
+fn call(args: &[&str]) -> (Option<i32>, String) {
+    let output = whitewater(args);
+    (output.status.code(), stdout(&output))
+}
+
+#[test]
+fn a_request_completes_only_if_it_takes_effect() {
+    let read = r#"request: { node: "n1", client: 1, what: { get: 0 } }"#;
+    for (action, crashed, completes) in [
+        (read, r#""n4""#, true),
+        (read, r#""n1""#, false),
+        (r#"request: { node: ["n1", "n2"] }"#, r#""n2""#, false),
+        (r#"request: { node: "n2", client: 1, what: { put: 0 } }"#, r#""n4""#, false),
+        (r#"transfer: { to: "n2" }"#, r#""n4""#, true),
+        (r#"transfer: { to: "n1" }"#, r#""n4""#, true),
+        (r#"transfer: { to: "n2" }"#, r#""n2""#, false),
+        (r#"add: { node: "n4" }"#, r#""n3""#, true),
+        (r#"add: { node: "n4", ask: "n2" }"#, r#""n3""#, false),
+        (r#"replace_disk: { node: "n3" }"#, r#""n3""#, true),
+    ] {
+        let timeline = format!(
+            r#"{{ at: "200ms", do: {{ crash: {{ node: {crashed} }} }} }}, {{ id: "it", at: "210ms", do: {{ {action} }} }}"#
+        );
+        let file = scenario("conditions-complete", &timeline, r#"expect: [{ finally: "completed(it)" }]"#);
+        let (code, said) = call(&["run", text(&file)]);
+        assert_eq!(code, Some(if completes { 0 } else { 3 }), "{action}: {said}");
+        assert_eq!(said.contains("but `it` did not complete"), !completes, "{action}: {said}");
+    }
+}
+
+#[test]
+fn conditions_trigger_actions_and_survive_in_a_capsule() {
+    let file = scenario(
+        "conditions-capsule",
+        r#"{ id: "join", at: "200ms", do: { add: { node: "n4", learner: true } } },
+           { when: "completed(join) and n4.commit >= n1.commit", do: { add: { node: "n4" } } }"#,
+        r#"chaos: [{ when: "count(voters) == 4", pick: [{ do: { crash: { node: "n3" } } }] }],
+           expect: [{ never: "count(down) > 0 and n4.role != voter" }, { sometimes: "count(voters) == 1" },
+                    { never: "count(up) < count(voters)" }]"#,
+    );
+    let reports = file.with_file_name("reports");
+    let (code, said) = call(&["fuzz", text(&file), "--seeds", "1", "--report-dir", text(&reports)]);
+    assert!(code == Some(3) && said.contains("`count(up) < count(voters)` never to be true"), "{said}");
+    let capsule = fs::read_dir(reports.join("failures")).unwrap().next().unwrap().unwrap().path();
+    let script = "b n4.role == learner; b completed(jion); b term > 9; c; breaks; d 1; breaks";
+    let (code, said) = call(&["replay", text(&capsule), "--exec", script]);
+    assert!(code == Some(3) && said.starts_with("Reproduced"), "{said}");
+    assert!(said.contains("no timeline entry has the ID `jion`"), "{said}");
+    assert!(said.contains("breakpoint 1: n4.role == learner\n"), "{said}");
+    assert_eq!(said.matches("n4.role == learner   1 hit").count(), 2, "{said}");
+    let (_, said) = call(&["run", text(&capsule)]);
+    assert!(!said.contains("n4.role != voter") && !said.contains("== 1"), "{said}");
+}
+
+#[test]
+fn a_node_that_is_wiped_after_its_removal_may_vote_again() {
+    let timeline = |removed: &str| {
+        format!(
+            r#"{{ at: "100ms", do: {{ isolate: {{ node: "n3" }} }}, for: "400ms" }},
+            {{ at: "110ms", do: {{ remove: {{ node: "{removed}" }} }} }},
+            {{ when: "n3.term == 2", after: "5ms", do: {{ wipe: {{ node: "n3" }} }} }},
+            {{ at: "500ms", do: {{ restart: {{ node: "n3" }} }} }}, {{ at: "510ms", do: {{ add: {{ node: "n3" }} }} }},
+            {{ at: "1s", do: {{ transfer: {{ to: "n2" }} }} }}"#
+        )
+    };
+    let run =
+        |removed| call(&["run", text(&scenario("conditions-wipe", &timeline(removed), "beyond_raft: true"))]);
+    let (code, said) = run("n3");
+    assert!(code == Some(0) && !said.contains("skipped"), "{said}");
+    let (code, said) = run("n4");
+    assert!(code == Some(1) && said.contains("one_vote_a_term"), "{said}");
+}

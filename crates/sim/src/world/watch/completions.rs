@@ -1,0 +1,152 @@
+//! Records when the requests of timeline entries with an `id` complete, for `completed(ID)`.
+
+use crate::plan::{Act, Order, Plan, Target, TimelineAct};
+use crate::predicate::Aspects;
+use crate::replica::System;
+use crate::world::World;
+use std::ops::Range;
+use whitewater_check::types::{Command, Nanos};
+
+/// A transfer is abandoned after one election timeout (thesis §3.10), and its election may take another.
+/// A target that wins later than that was not elected because of the transfer.
+const TRANSFER_TIMEOUTS: u64 = 2;
+
+/// The timeline entries that have an ID.
+#[derive(Debug)]
+pub(crate) struct Completions {
+    entries: Vec<Tracked>,
+    /// How many of them have run and not completed.
+    pending: usize,
+    /// The commands of `request` actions.
+    commands: Vec<Command>,
+}
+
+#[derive(Debug)]
+struct Tracked {
+    /// The position in the timeline.
+    number: usize,
+    id: String,
+    state: State,
+}
+
+#[derive(Debug)]
+enum State {
+    /// The entry has not run, or reached no node.
+    NotRequested,
+    /// The entry has made these requests, as positions in the list of their kind.
+    Pending {
+        kind: Kind,
+        requests: Range<usize>,
+        since: Nanos,
+    },
+    Completed {
+        took: Nanos,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Kind {
+    Replacement,
+    Change,
+    Transfer,
+    Command,
+}
+
+/// The number of requests of each kind so far. A replacement comes before the changes that it consists of.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RequestCounts([(Kind, usize); 4]);
+
+impl Completions {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let tracked = |(number, entry): (usize, &TimelineAct)| {
+            Some(Tracked { number, id: entry.id()?.to_owned(), state: State::NotRequested })
+        };
+        Self {
+            entries: plan.actions().enumerate().filter_map(tracked).collect(),
+            pending: 0,
+            commands: Vec::new(),
+        }
+    }
+
+    #[inline]
+    pub(super) fn any_pending(&self) -> bool {
+        self.pending > 0
+    }
+
+    /// Notes that a `request` action sends this command.
+    pub(crate) fn sent(&mut self, command: Command) {
+        if !self.entries.is_empty() {
+            self.commands.push(command);
+        }
+    }
+
+    pub(super) fn time_of(&self, id: &str) -> Option<Nanos> {
+        let entry = self.entries.iter().find(|entry| entry.id == id)?;
+        if let State::Completed { took } = entry.state { Some(took) } else { None }
+    }
+}
+
+impl<S: System> World<S> {
+    pub(crate) fn request_counts(&self) -> RequestCounts {
+        RequestCounts([
+            (Kind::Replacement, self.requests.replacements.len()),
+            (Kind::Change, self.requests.changes.len()),
+            (Kind::Transfer, self.requests.transfers.len()),
+            (Kind::Command, self.watch.completions.commands.len()),
+        ])
+    }
+
+    /// Attributes the requests since `before` to the timeline entry `number`, which has just run.
+    pub(crate) fn track_completion(&mut self, number: usize, before: RequestCounts) {
+        let entries = &self.watch.completions.entries;
+        let Some(place) = entries.iter().position(|entry| entry.number == number) else { return };
+        let mut counts = before.0.into_iter().zip(self.request_counts().0);
+        let state = match counts.find(|(before, now)| now.1 > before.1) {
+            Some(((kind, start), (_, end))) => {
+                self.watch.completions.pending += 1;
+                State::Pending { kind, requests: start..end, since: self.environment.now }
+            }
+            None if self.transfers_to_leader(&self.plan.timeline[number].act) => State::Completed { took: 0 },
+            None => State::NotRequested,
+        };
+        self.watch.completions.entries[place].state = state;
+    }
+
+    /// Returns true for a transfer whose only possible target already leads.
+    fn transfers_to_leader(&self, act: &Act) -> bool {
+        let Act::Administer(_, Order::Transfer(to)) = act else { return false };
+        self.leader().is_some_and(|leader| [Target::Leader, Target::node(leader)].contains(to))
+    }
+
+    /// Notes the entries whose requests have all completed. Returns true if there is a new one.
+    #[cold]
+    pub(super) fn poll_completions(&mut self) -> bool {
+        let pending = self.watch.completions.pending;
+        for place in 0..self.watch.completions.entries.len() {
+            let state = &self.watch.completions.entries[place].state;
+            let State::Pending { kind, requests, since } = state else { continue };
+            let took = self.environment.now - since;
+            if requests.clone().all(|request| self.is_request_complete(*kind, request, took)) {
+                self.watch.completions.entries[place].state = State::Completed { took };
+                self.watch.completions.pending -= 1;
+                // Recovery reads the news too, and an ID must not change the run.
+                if self.settle.is_none() {
+                    self.environment.news |= Aspects::NUMBERS;
+                }
+            }
+        }
+        self.watch.completions.pending < pending
+    }
+
+    fn is_request_complete(&self, kind: Kind, request: usize, took: Nanos) -> bool {
+        match kind {
+            Kind::Replacement => self.requests.replacements[request].completed,
+            Kind::Change => self.requests.changes[request].completed,
+            Kind::Transfer => {
+                self.requests.transfers[request].completed
+                    && took <= TRANSFER_TIMEOUTS * self.plan.timing.election_timeout_max
+            }
+            Kind::Command => self.environment.clients.is_answered(self.watch.completions.commands[request]),
+        }
+    }
+}
