@@ -1,18 +1,29 @@
 //! Committed by the rule (§5.4.2): a leader counts replicas only for entries of its own term. Earlier entries are
 //! committed together with them.
 //!
-//! So when the commit index of a leader moves, the entry at the new index must be of the leader's term. The checker
-//! remembers nothing.
+//! So when a leader's commit index moves, the entry at the new index must be from its term. Two exceptions are
+//! safe: the entry was already committed, or every voter has stored it.
 
+use crate::checkers::commit_durability::holders;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::Observe;
 use crate::property::Property;
+use crate::state::commits::{Commit, News};
+use crate::state::logs::Log;
 use crate::state::observations::Seen;
+use crate::state::quorums::Quorums;
+use crate::types::NodeId;
 
 /// Judges a step in which a leader's commit index moved.
 #[inline]
-pub(crate) fn stepped(seen: &Seen, replica: &(impl Observe + ?Sized), findings: &mut Findings) {
+pub(crate) fn stepped(
+    seen: &Seen,
+    logs: &[Log],
+    quorums: &Quorums,
+    replica: &(impl Observe + ?Sized),
+    findings: &mut Findings,
+) {
     let Some(commit) = seen.commit.filter(|_| seen.leads()) else { return };
     findings.observe(Property::CommittedByTheRule);
     let (term, index) = (seen.now.term, commit.index);
@@ -21,9 +32,32 @@ pub(crate) fn stepped(seen: &Seen, replica: &(impl Observe + ?Sized), findings: 
     if seen.before.term == 0 && index <= replica.snapshot().0 {
         return;
     }
+    if commit.news == News::Known || is_on_every_voter(seen.at.node, commit, logs, quorums, replica) {
+        return;
+    }
     findings.report(Property::CommittedByTheRule, seen.at, || {
         let before = Statement::HadCommitted { index: commit.after };
         let now = Statement::LeaderCommitted { term, index, of };
         vec![Evidence::new(seen.before_at, before), Evidence::new(seen.at, now)]
     });
+}
+
+/// Returns true if the entry is durable on every voter. A leader that exposes matchIndex must also know this:
+/// otherwise it counted a majority and was lucky.
+#[cold]
+fn is_on_every_voter(
+    leader: NodeId,
+    commit: Commit,
+    logs: &[Log],
+    quorums: &Quorums,
+    replica: &(impl Observe + ?Sized),
+) -> bool {
+    let holders = holders(logs, commit.index, commit.id);
+    let is_known =
+        |node| node == leader || replica.progress(node).is_none_or(|peer| peer.match_index >= commit.index);
+    quorums.around_step(leader).iter().any(|members| {
+        let voters = members.voters | members.outgoing;
+        let nodes = (0..logs.len() as u8).map(NodeId);
+        voters != 0 && voters & !holders == 0 && nodes.filter(|node| voters & node.bit() != 0).all(is_known)
+    })
 }

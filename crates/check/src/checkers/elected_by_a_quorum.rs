@@ -56,6 +56,12 @@ impl ElectedByAQuorum {
         }
     }
 
+    /// Returns true if the votes of the other nodes are not enough to elect the node in its current term.
+    pub(crate) fn needs_own_vote(&self, seen: &Seen, quorums: &Quorums) -> bool {
+        let node = seen.at.node;
+        self.granted_to[node.slot()].get(seen.now.term).is_none_or(|granted| !quorums.elect(node, granted.by))
+    }
+
     #[inline]
     pub(crate) fn stepped(&mut self, seen: &Seen, quorums: &Quorums, findings: &mut Findings) {
         if !seen.elected() || !(self.told || self.voters == 1) {

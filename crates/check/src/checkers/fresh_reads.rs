@@ -4,6 +4,9 @@
 //! Log Order demands the same of what clients were answered by then. A read can miss an entry long before an answer
 //! proves it, so this property is violated more often and sooner.
 //!
+//! A leader that applies entries in the background may read at its applied index, once that covers everything
+//! committed in earlier terms. If another node has shown a later entry to a client, Log Order reports it.
+//!
 //! The checker remembers the highest index that any node knew to be committed, and for each session what it was when
 //! the session asked for its last read.
 
@@ -12,14 +15,28 @@ use crate::finding::statement::{Evidence, Statement};
 use crate::history::Recorded;
 use crate::operation::Operation;
 use crate::property::Property;
-use crate::types::{At, Command, Index};
+use crate::state::observations::Nodes;
+use crate::types::{At, Command, Index, NodeId, Term};
 
 /// What was committed, now and when reads were asked for.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FreshReads {
     committed: Committed,
+    /// The term in which `committed` was reached.
+    term: Term,
+    /// The highest index that was committed in an earlier term.
+    inherited: Index,
     /// The last read of each session.
-    asked: Vec<Option<(Command, Committed)>>,
+    asked: Vec<Option<Read>>,
+}
+
+/// A read, and the state of the cluster when it began.
+#[derive(Clone, Copy, Debug)]
+struct Read {
+    command: Command,
+    committed: Committed,
+    /// The leader that committed last, and the lowest index at which it may serve the read.
+    leader: Option<(NodeId, Index)>,
 }
 
 /// The highest index that any node knew to be committed, and which node knew it first.
@@ -32,18 +49,22 @@ struct Committed {
 impl FreshReads {
     pub(crate) fn reset(&mut self) {
         self.committed = Committed::default();
+        (self.term, self.inherited) = (0, 0);
         self.asked.clear();
     }
 
     /// A node shows that more is committed than any node has shown before.
     #[inline]
-    pub(crate) fn committed(&mut self, at: At, index: Index) {
+    pub(crate) fn committed(&mut self, at: At, term: Term, index: Index) {
+        if term != self.term {
+            (self.term, self.inherited) = (term, self.committed.index);
+        }
         self.committed = Committed { index, at };
     }
 
     /// A client asks for an operation.
     #[inline]
-    pub(crate) fn invoked(&mut self, command: Command, operation: Operation) {
+    pub(crate) fn invoked(&mut self, command: Command, operation: Operation, nodes: &Nodes) {
         if !operation.is_read() {
             return;
         }
@@ -51,7 +72,10 @@ impl FreshReads {
         if session >= self.asked.len() {
             self.asked.resize(session + 1, None);
         }
-        self.asked[session] = Some((command, self.committed));
+        let look = |node: NodeId| &nodes.last[node.slot()].look;
+        let leader = nodes.leaders_above(0).find(|&node| look(node).term == self.term);
+        let leader = leader.map(|node| (node, look(node).last_applied.max(self.inherited)));
+        self.asked[session] = Some(Read { command, committed: self.committed, leader });
     }
 
     /// An operation received its first answer.
@@ -61,9 +85,12 @@ impl FreshReads {
         let Some(read_at) = answer.read_at else { return };
         let command = recorded.command;
         let asked = self.asked.get(command.client() as usize).copied().flatten();
-        let Some((_, committed)) = asked.filter(|(asked, _)| *asked == command) else { return };
+        let Some(Read { committed, leader, .. }) = asked.filter(|read| read.command == command) else {
+            return;
+        };
         findings.observe(Property::FreshReads);
-        if read_at < committed.index {
+        let is_leaders_state = leader.is_some_and(|(node, index)| node == answer.at.node && read_at >= index);
+        if read_at < committed.index && !is_leaders_state {
             findings.report(Property::FreshReads, answer.at, || {
                 let held = Statement::CommittedBefore { index: committed.index, command };
                 let read = Statement::ReadAsOf { command, index: read_at };

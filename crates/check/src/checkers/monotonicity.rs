@@ -20,6 +20,8 @@ pub(crate) struct Monotonicity {
     matched: Vec<Matched>,
     /// For each node, the peers that it exchanged messages with in its present step, as a set.
     touched: Vec<u64>,
+    /// The nodes whose disks were wiped, and their terms at the time.
+    wiped: Vec<(NodeId, Term)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +35,7 @@ impl Monotonicity {
         self.voters = voters;
         self.matched.clear();
         self.matched.resize(voters * voters, Matched::default());
+        self.wiped.clear();
         self.touched.clear();
         self.touched.resize(voters, 0);
     }
@@ -50,6 +53,12 @@ impl Monotonicity {
         let row = &mut self.matched[leader.slot() * self.voters..][..self.voters];
         let gone = |(node, _): &(usize, &mut Matched)| nodes >> node & 1 == 1;
         row.iter_mut().enumerate().filter(gone).for_each(|(_, matched)| *matched = Matched::default());
+    }
+
+    /// The node lost the entries that it acknowledged up to `term`. Leaders of those terms may lower its
+    /// matchIndex, and repeatedly, because acknowledgements from before the wipe can still be in flight.
+    pub(crate) fn wiped(&mut self, node: NodeId, term: Term) {
+        self.wiped.push((node, term));
     }
 
     pub(crate) fn crashed(&mut self, node: NodeId) {
@@ -122,7 +131,7 @@ impl Monotonicity {
         let Some(progress) = replica.progress(peer) else { return };
         let (index, next) = (progress.match_index, progress.next_index);
         let matched = &mut self.matched[at.node.slot() * self.voters + peer.slot()];
-        if index < matched.index {
+        if index < matched.index && !self.wiped.iter().any(|&(node, lost)| node == peer && term <= lost) {
             let before = *matched;
             let fact = move |at, index| Evidence::new(at, Statement::MatchIndex { term, index, peer });
             let facts = move || vec![fact(before.at, before.index), fact(at, index)];

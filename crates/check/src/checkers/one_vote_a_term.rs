@@ -62,6 +62,16 @@ impl OneVoteATerm {
         }
     }
 
+    /// Forgets the node's votes for itself from term `first` on: it crashed before they were durable.
+    pub(crate) fn lost_own_votes(&mut self, node: NodeId, first: Term) {
+        self.votes[node.slot()].retain(|term, vote| term < first || vote.candidate != node);
+    }
+
+    /// Forgets all votes of a node, because a new node takes its name.
+    pub(crate) fn replaced(&mut self, node: NodeId) {
+        self.votes[node.slot()].clear();
+    }
+
     /// Returns true if `voter` has voted in `term`.
     pub(crate) fn voted(&self, voter: NodeId, term: Term) -> bool {
         self.votes[voter.slot()].get(term).is_some()

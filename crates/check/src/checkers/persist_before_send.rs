@@ -1,5 +1,7 @@
-//! Persist before send (figure 2): a message never carries a term, a vote or an acknowledgement that its sender's disk
-//! does not hold.
+//! Persist before send (figure 2): a message never promises a term, a vote or an entry that is not durable.
+//!
+//! Rejections, pre-votes and heartbeat replies promise nothing. Neither does a RequestVote: the candidate's own
+//! vote must be durable only when it counts that vote to become leader.
 //!
 //! The checker remembers the term and vote on each disk. Terms and votes are judged when a message is sent. An
 //! acknowledged entry can be judged only at the end of the step, when the log in memory is known. So the checker stores
@@ -8,7 +10,7 @@
 use crate::checkers::one_vote_a_term;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::observe::MessageInfo;
+use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
 use crate::state::logs::Log;
 use crate::state::prefix_ids::Id;
@@ -26,12 +28,15 @@ struct Sender {
     vote: Option<NodeId>,
     /// When the disk received the term and the vote.
     at: At,
+    /// The last term in which the node requested votes, as long as its own vote is not durable.
+    unsynced_candidacy: Option<Term>,
     /// The acknowledgements of the unfinished step.
     acknowledged: Vec<Acknowledged>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Acknowledged {
+    term: Term,
     index: Index,
     /// The id of the disk's log up to `index` when the message was sent.
     durable: Option<Id>,
@@ -44,6 +49,7 @@ impl PersistBeforeSend {
         self.nodes.resize_with(voters, Sender::default);
         for node in &mut self.nodes {
             (node.term, node.vote, node.at) = (0, None, At::default());
+            node.unsynced_candidacy = None;
             node.acknowledged.clear();
         }
     }
@@ -51,8 +57,10 @@ impl PersistBeforeSend {
     pub(crate) fn durable(&mut self, at: At, term: Term, vote: Option<NodeId>) {
         let node = &mut self.nodes[at.node.slot()];
         (node.term, node.vote, node.at) = (term, vote, at);
+        node.unsynced_candidacy = node.unsynced_candidacy.filter(|&term| !node.holds(term, Some(at.node)));
     }
 
+    /// Returns true if the message promises a term or a vote that is not durable.
     #[inline]
     pub(crate) fn sent(
         &mut self,
@@ -61,17 +69,32 @@ impl PersistBeforeSend {
         brief: &MessageInfo,
         log: &Log,
         findings: &mut Findings,
-    ) {
+    ) -> bool {
         findings.observe(Property::PersistBeforeSend);
         let node = &mut self.nodes[at.node.slot()];
-        let vote = one_vote_a_term::vote(at, to, brief);
-        let vote_held = node.term > brief.term || vote.is_none() || node.vote == vote;
-        if brief.term > node.term || !vote_held {
-            let disk = &*node;
-            findings.report(Property::PersistBeforeSend, at, move || disk.evidence(at, to, brief));
-        }
         if let Some(index) = brief.acknowledged.filter(|&index| index > 0) {
-            node.acknowledged.push(Acknowledged { index, durable: log.durable(index), to, at });
+            node.acknowledged.push(Acknowledged {
+                term: brief.term,
+                index,
+                durable: log.durable(index),
+                to,
+                at,
+            });
+        }
+        if node.holds(brief.term, one_vote_a_term::vote(at, to, brief)) || node.sends_early(brief, log) {
+            return false;
+        }
+        findings.report(Property::PersistBeforeSend, at, || node.evidence(at, to, brief));
+        true
+    }
+
+    /// The node became leader of `term`, and needed its own vote for that.
+    #[cold]
+    pub(crate) fn counted_own_vote(&self, at: At, term: Term, findings: &mut Findings) {
+        let node = &self.nodes[at.node.slot()];
+        if node.unsynced_candidacy == Some(term) {
+            let request = MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() };
+            findings.report(Property::PersistBeforeSend, at, || node.evidence(at, at.node, &request));
         }
     }
 
@@ -83,23 +106,55 @@ impl PersistBeforeSend {
 
     /// The step is over: compares its acknowledgements with the log in memory.
     #[inline(never)]
-    pub(crate) fn stepped(&mut self, at: At, log: &Log, findings: &mut Findings) {
+    pub(crate) fn stepped(
+        &mut self,
+        at: At,
+        log: &Log,
+        replica: &(impl Observe + ?Sized),
+        findings: &mut Findings,
+    ) {
         let acknowledged = &mut self.nodes[at.node.slot()].acknowledged;
         for acknowledged in &*acknowledged {
-            if acknowledged.durable.is_none() || acknowledged.durable != log.memory.id(acknowledged.index) {
+            let is_durable =
+                acknowledged.durable.is_some() && acknowledged.durable == log.memory.id(acknowledged.index);
+            if !is_durable && !acknowledged.is_superseded(replica) {
                 findings.report(Property::PersistBeforeSend, at, || acknowledged.evidence());
             }
         }
         acknowledged.clear();
     }
 
-    /// The node crashed, so its unfinished step has no end.
-    pub(crate) fn crashed(&mut self, node: NodeId) {
-        self.nodes[node.slot()].acknowledged.clear();
+    /// The node crashed, so its unfinished step has no end. If it lost votes for itself that were never durable,
+    /// returns the first term that this can affect.
+    pub(crate) fn crashed(&mut self, node: NodeId) -> Option<Term> {
+        let sender = &mut self.nodes[node.slot()];
+        sender.acknowledged.clear();
+        sender.unsynced_candidacy.take()?;
+        Some(sender.term.saturating_add(Term::from(sender.vote == Some(node))))
     }
 }
 
 impl Sender {
+    /// Returns true if the disk has this term and vote, or a later term.
+    #[inline]
+    fn holds(&self, term: Term, vote: Option<NodeId>) -> bool {
+        self.term >= term && (vote.is_none() || self.term > term || self.vote == vote)
+    }
+
+    /// Records a message that is ahead of the disk. Returns true if that is safe.
+    #[cold]
+    fn sends_early(&mut self, brief: &MessageInfo, log: &Log) -> bool {
+        if brief.kind != Kind::RequestVote {
+            return brief.granted == Some(false)
+                || matches!(brief.kind.name(), "PreVote" | "PreVoteReply" | "HeartbeatReply");
+        }
+        self.unsynced_candidacy = Some(brief.term);
+        // After losing both the term and entries, the node could reuse the term, and win it with votes that
+        // were granted for a log that it no longer has.
+        let last = log.memory.last_index();
+        self.term == brief.term || log.durable(last) == log.memory.id(last)
+    }
+
     /// The content of the disk, and the message that contradicts it.
     fn evidence(&self, at: At, to: NodeId, brief: &MessageInfo) -> Vec<Evidence> {
         let term = brief.term;
@@ -113,6 +168,17 @@ impl Sender {
 }
 
 impl Acknowledged {
+    /// Returns true if a later leader replaced the entry while the acknowledgement waited for the disk. That
+    /// leader was elected without the entry, so the earlier one cannot reach a quorum for it.
+    #[cold]
+    fn is_superseded(&self, replica: &(impl Observe + ?Sized)) -> bool {
+        let now = replica.look();
+        (1..now.term).contains(&self.term)
+            && (self.durable.is_some()
+                || self.index > now.last_index
+                || replica.term(self.index).is_none_or(|term| term > self.term))
+    }
+
     /// The content of the disk, and the acknowledgement that contradicts it.
     fn evidence(self) -> Vec<Evidence> {
         let disk = Statement::DiskLacks { index: self.index, other: self.durable.is_some() };

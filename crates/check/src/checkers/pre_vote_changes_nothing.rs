@@ -4,14 +4,15 @@
 //! election timers, it would disturb the cluster as much as it does without pre-votes.
 //!
 //! The commit index is an exception: a request may say what is committed, which is worth knowing whoever says it. raft-rs
-//! does this.
+//! does this, and a candidate that learns of a new configuration this way abandons its election.
+//! A leader may also append entries that it had queued, as an event loop does after any message.
 //!
 //! The checker remembers the state of a node when it begins to handle the request, and compares it with the state after
 //! the step.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Changed, Evidence, Statement};
-use crate::observe::{Kind, Observation};
+use crate::observe::{Kind, Observation, Role};
 use crate::property::Property;
 use crate::state::logs::Log;
 use crate::state::prefix_ids::Id;
@@ -108,11 +109,15 @@ impl Step {
     /// What is different after the step. Of several changes, the one that disturbs the cluster most.
     fn changed(&self, now: &Observation, log: End) -> Option<Changed> {
         let before = &self.before;
+        let abandons_election = (before.role, now.role) == (Role::Candidate, Role::Follower)
+            && now.commit_index > before.commit_index;
         if now.term != before.term {
             Some(Changed::Term { from: before.term, to: now.term })
+        } else if abandons_election && log == self.log {
+            None
         } else if now.role != before.role {
             Some(Changed::Role { from: before.role, to: now.role })
-        } else if log != self.log {
+        } else if log != self.log && now.role != Role::Leader {
             Some(Changed::Log { last: log.0 })
         } else {
             self.did

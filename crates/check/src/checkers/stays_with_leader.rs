@@ -99,6 +99,9 @@ impl StaysWithLeader {
                 .hears(at, term)
                 .filter(|(_, leader, of)| *leader != from && !is_told && brief.term > *of);
             self.voters[at.node.slot()].asked = hears.map(|heard| (from, heard));
+        } else if brief.term == 0 && brief.kind.name() == "TimeoutNow" {
+            // In hashicorp/raft this message has no term, so it applies to the receiver's.
+            self.tells(at.node, term);
         }
     }
 

@@ -1,7 +1,7 @@
 //! Terms go up (§5.1): the term of a node never falls while it runs. After a restart, it is not below any term that the
-//! node had sent or stored.
+//! node had stored, or promised in a message. `persist_before_send` decides which messages are promises.
 //!
-//! The checker remembers the highest term that each node has sent or stored.
+//! The checker remembers the highest term that each node has promised or stored.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -38,9 +38,9 @@ impl TermsGoUp {
         self.raise(Floor { term, at, sent: false });
     }
 
-    /// The node's disk was emptied, so it may restart with any term.
-    pub(crate) fn wiped(&mut self, node: NodeId) {
-        self.floors[node.slot()] = Floor::default();
+    /// The node's disk was emptied, so it may restart with any term. Returns the term that it lost.
+    pub(crate) fn wiped(&mut self, node: NodeId) -> Term {
+        std::mem::take(&mut self.floors[node.slot()]).term
     }
 
     #[inline]

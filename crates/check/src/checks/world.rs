@@ -88,6 +88,7 @@ impl Checks {
     /// clock. Call this when the node starts and when its clock changes its rate.
     pub fn hears_leaders_for(&mut self, node: NodeId, time: Nanos) {
         self.features.stays_with_leader.has_patience(node, time);
+        self.extensions.reads.set_timeout(node, time);
     }
 
     /// The node's election timer has run out, perhaps early, because the world wanted it. A node without leases must then

@@ -21,6 +21,11 @@ impl<T> ByTerm<T> {
         self.0.clear();
     }
 
+    /// Removes the rows for which `keep` returns false.
+    pub(crate) fn retain(&mut self, keep: impl Fn(Term, &T) -> bool) {
+        self.0.retain(|(term, value)| keep(*term, value));
+    }
+
     /// The row of `term`.
     pub(crate) fn get(&self, term: Term) -> Option<&T> {
         let row = self.position(term).ok()?;

@@ -77,6 +77,11 @@ impl Quorums {
         self.in_force[node.slot()].iter().any(|members| members.has_quorum(votes))
     }
 
+    /// The node's configurations after and before its last observed step.
+    pub(crate) fn around_step(&self, node: NodeId) -> [Membership; 2] {
+        self.in_force[node.slot()]
+    }
+
     /// The configuration that is in force at the node.
     pub(crate) fn of(&self, node: NodeId) -> Membership {
         self.in_force[node.slot()][0]
@@ -91,6 +96,9 @@ impl Quorums {
 
     /// A leader counts by its own configuration. If a follower is the first to show a commit, its leader has counted, and
     /// nobody has seen by which configuration. The leader may be in the middle of a step, or have crashed in it.
+    ///
+    /// The last configuration among the committed entries also counts: a leader may decide a commit, append a
+    /// change, and only then publish the commit index.
     #[inline(never)]
     fn finds(&mut self, node: NodeId, leads: bool, holders: u64) -> bool {
         let others = self
@@ -100,7 +108,7 @@ impl Quorums {
             .map(|known| &known.1)
             .chain(self.in_force.iter().flatten())
             .filter(|_| !leads);
-        let mut all = self.in_force[node.slot()].iter().chain(others);
+        let mut all = self.in_force[node.slot()].iter().chain(others).chain([&self.settled]);
         let counted = all.find(|members| members.has_quorum(holders)).copied();
         self.latest = counted.unwrap_or(self.latest);
         counted.is_some()

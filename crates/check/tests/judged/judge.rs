@@ -308,9 +308,56 @@ fn commit_durability(past: &Past<'_>) -> bool {
 }
 
 fn committed_by_the_rule(past: &Past<'_>) -> bool {
-    let leads = past.look().is_some_and(|(_, state)| state.role == Role::Leader);
-    let committed = past.committed().and_then(|(term, prefix)| Some((term, prefix.last()?.term)));
-    leads && committed.is_some_and(|(term, of)| term != of)
+    let Some((node, state)) = past.look().filter(|(_, state)| state.role == Role::Leader) else {
+        return false;
+    };
+    let Some((term, prefix)) = past.committed() else { return false };
+    let is_known = |(at, filed): &(usize, Filed<'_>)| {
+        at + 1 < past.events.len() && !filed.stray && filed.prefix.starts_with(prefix)
+    };
+    let stores =
+        |n: usize| past.disk(n).2.starts_with(prefix) && (n == node || state.progress[n].0 >= prefix.len());
+    prefix.last().is_some_and(|last| last.term != term)
+        && !past.filed().iter().any(is_known)
+        && !(0..past.nodes).all(stores)
+}
+
+/// For a RequestVote at position `at`: the later events until the candidate's own vote became durable.
+fn until_own_vote_is_durable<'a>(past: &Past<'a>, at: usize) -> &'a [Event] {
+    let Some((node, _, term)) = vote(&past.events[at]).filter(|(voter, candidate, _)| voter == candidate)
+    else {
+        return &[];
+    };
+    let is_durable = |end: &usize| {
+        let (stored, held, _) = past.until(*end).disk(node);
+        stored > term || (stored, held) == (term, Some(node))
+    };
+    &past.events[at..(at..past.events.len()).find(is_durable).unwrap_or(past.events.len())]
+}
+
+fn crashes(events: &[Event], node: usize) -> bool {
+    events.iter().any(|event| matches!(event, Event::Crash(n) if *n == node))
+}
+
+/// Whether the last event is a message whose term and vote must be durable.
+fn is_promise(past: &Past<'_>) -> bool {
+    let Some(Event::Sent { from, brief, .. }) = past.events.last() else { return false };
+    if brief.kind != Kind::RequestVote {
+        return brief.granted != Some(false);
+    }
+    let (term, _, disk) = past.disk(*from);
+    term < brief.term && past.last_state(*from).is_some_and(|state| !disk.starts_with(&state.log))
+}
+
+/// Whether the last event shows a new leader that needed its own vote, which is not durable.
+fn counts_unsynced_vote(past: &Past<'_>) -> bool {
+    let Some((node, state)) = past.elected() else { return false };
+    let votes_for_it =
+        |voter| past.events.iter().rposition(|event| vote(event) == Some((voter, node, state.term)));
+    let Some(at) = votes_for_it(node) else { return false };
+    let unsynced = until_own_vote_is_durable(past, at);
+    let others = (0..past.nodes).filter(|&n| n != node).filter_map(votes_for_it).count();
+    at + unsynced.len() == past.events.len() && !crashes(unsynced, node) && 2 * others <= past.nodes
 }
 
 fn one_vote_a_term(past: &Past<'_>) -> bool {
@@ -320,19 +367,26 @@ fn one_vote_a_term(past: &Past<'_>) -> bool {
     if leader.is_some_and(|(_, node, _)| node == candidate) {
         return false;
     }
-    past.events.iter().filter_map(vote).any(|(v, other, t)| (v, t) == (voter, term) && other != candidate)
+    past.events.iter().enumerate().any(|(at, event)| {
+        vote(event).is_some_and(|(v, other, t)| (v, t) == (voter, term) && other != candidate)
+            && !crashes(until_own_vote_is_durable(past, at), voter)
+    })
 }
 
 fn terms_go_up(past: &Past<'_>) -> bool {
     let Some((node, state)) = past.look() else { return false };
-    let bound = |event: &Event| match event {
-        Event::Sent { from, brief, .. } if *from == node => brief.term,
+    let bound = |at: usize| match &past.events[at] {
+        Event::Sent { from, brief, .. }
+            if *from == node && brief.term > state.term && is_promise(&past.until(at)) =>
+        {
+            brief.term
+        }
         Event::HardState { node: n, term, .. } if *n == node => *term,
         _ => 0,
     };
     match past.before(node) {
         Some(before) => state.term < before.term,
-        None => past.events.iter().any(|event| bound(event) > state.term),
+        None => (0..past.events.len()).any(|at| bound(at) > state.term),
     }
 }
 
@@ -340,7 +394,10 @@ fn persist_before_send(past: &Past<'_>) -> bool {
     if let Some(event @ Event::Sent { from, brief, .. }) = past.events.last() {
         let (term, held, _) = past.disk(*from);
         let unheld = |(_, candidate, _)| term <= brief.term && held != Some(candidate);
-        return brief.term > term || vote(event).is_some_and(unheld);
+        return (brief.term > term || vote(event).is_some_and(unheld)) && is_promise(past);
+    }
+    if counts_unsynced_vote(past) {
+        return true;
     }
     let Some((node, state)) = past.look() else { return false };
     // What this step acknowledged: the messages since the node's last look or crash.
@@ -351,7 +408,10 @@ fn persist_before_send(past: &Past<'_>) -> bool {
             Event::Sent { from, brief, .. } if *from == node => {
                 let Some(index) = brief.acknowledged.map(|index| index as usize) else { continue };
                 let disk = past.until(at).disk(node).2;
-                if disk.get(..index).is_none() || disk.get(..index) != state.log.get(..index) {
+                let is_gone = index < state.covered
+                    || state.log.get(index.saturating_sub(1)).is_none_or(|entry| entry.term > brief.term);
+                let is_superseded = (1..state.term).contains(&brief.term) && (index <= disk.len() || is_gone);
+                if !is_superseded && (index > disk.len() || disk.get(..index) != state.log.get(..index)) {
                     return true;
                 }
             }

@@ -230,7 +230,7 @@ impl Past {
         let known = self.known.iter().rev().map(|(_, members)| members);
         let in_force = self.nodes.iter().flat_map(|node| &node.uses);
         let others = known.chain(in_force).filter(|_| state.role != Role::Leader);
-        let mut all = self.nodes[n].uses.iter().chain(others);
+        let mut all = self.nodes[n].uses.iter().chain(others).chain([&self.settled]);
         let Some(members) = all.find(|members| is_quorum(**members, &holders)) else { return false };
         self.counted_by = *members;
         if is_longest {
