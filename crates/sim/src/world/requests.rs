@@ -73,8 +73,7 @@ impl Requests {
     #[cold]
     pub(crate) fn committed(&mut self, members: Membership) {
         for request in &mut self.changes[self.completed_changes..] {
-            let counts = request.is_retried || !self.are_changes_probed;
-            request.completed |= counts && request.change.of(members) == members;
+            request.completed |= request.change.of(members) == members;
         }
         self.completed_changes +=
             self.changes[self.completed_changes..].iter().take_while(|one| one.completed).count();

@@ -251,7 +251,16 @@ fn a_system_must_accept_and_commit_some_change() {
     stalls(&run("loses-requests", &[DEMOTE], ""), Stall::Change, "(0 refused)");
     stalls(&run("refuses-changes", &[DEMOTE], ""), Stall::Change, "the last was for voters {n1}");
     assert_eq!(changes(&passes("", &[DEMOTE])), [(0b01, 0b10)]);
-    assert_eq!(changes(&passes("no-learners", &[DEMOTE])), [(0b01, 0), (0b11, 0)]);
+    assert_eq!(changes(&passes("no-learners", &[DEMOTE])), [(0b01, 0)]);
+}
+
+#[test]
+fn finally_does_not_see_the_effects_of_a_probe() {
+    for (voters, outcome) in [(2, Outcome::Held), (1, Outcome::Unmet)] {
+        let expect = format!(r#""expect": [{{ "finally": "count(voters) == {voters}" }}],"#);
+        let verdict = run("no-learners", &[DEMOTE], &expect);
+        assert_eq!((verdict.outcome(), changes(&verdict)), (outcome, vec![(0b01, 0)]));
+    }
 }
 
 #[test]

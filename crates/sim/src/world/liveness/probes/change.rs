@@ -18,20 +18,15 @@ const REFUSALS: u64 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Goal {
     LeaveJoint,
-    /// The scenario's change. It is kept only if the scenario's administrator still waits for it.
-    Requested {
-        keep: bool,
-    },
+    /// The scenario's change.
+    Requested,
     /// Any change, in place of an unsupported one.
     Substitute,
-    /// The configuration from before the probe, which `finally` expects.
-    Restore,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ChangeProbe {
     goal: Goal,
-    original: Membership,
     wanted: Membership,
     /// The run's count of refused changes at the start of the probe.
     refused_before: u64,
@@ -57,24 +52,18 @@ impl<S: System> World<S> {
     /// A probe for the latest unfinished change that was requested in the term `since` or later.
     pub(super) fn change_probe(&mut self, since: Term) -> Option<ChangeProbe> {
         let (committed, able) = (self.roster.committed.members(), self.available_with(Ability::Members));
-        let (wanted, keep) = self.requests.unfinished_changes(since).find_map(|request| {
+        let wanted = self.requests.unfinished_changes(since).find_map(|request| {
             let wanted = request.change.of(committed);
             let is_feasible = wanted.voters != 0 && (wanted.everybody() | committed.everybody()) & !able == 0;
-            (is_feasible && wanted != committed).then_some((wanted, request.is_retried))
+            (is_feasible && wanted != committed).then_some(wanted)
         })?;
         self.requests.are_changes_probed = true;
-        Some(self.new_change_probe(Goal::Requested { keep }, wanted))
+        Some(self.new_change_probe(Goal::Requested, wanted))
     }
 
     fn new_change_probe(&self, goal: Goal, wanted: Membership) -> ChangeProbe {
         let series = self.new_series();
-        ChangeProbe {
-            goal,
-            original: series.committed,
-            wanted,
-            refused_before: series.refused_before,
-            series,
-        }
+        ChangeProbe { goal, wanted, refused_before: series.refused_before, series }
     }
 
     fn new_series(&self) -> Series {
@@ -85,15 +74,8 @@ impl<S: System> World<S> {
     pub(super) fn poll_change(&mut self, probe: &mut ChangeProbe, attempts: &mut Attempts) -> Status {
         let committed = self.roster.committed.members();
         let has_changed = !committed.is_joint() && committed != probe.series.committed;
-        let accepts_any = matches!(probe.goal, Goal::LeaveJoint | Goal::Substitute);
-        let leader = self.leader().unwrap_or(attempts.began.node);
-        if committed == probe.wanted || has_changed && accepts_any {
-            if !matches!(probe.goal, Goal::Requested { keep: false } | Goal::Substitute) {
-                return Status::Finished;
-            }
-            *probe = self.new_change_probe(Goal::Restore, probe.original);
-            *attempts = self.new_attempts(leader);
-            return Status::Pending;
+        if committed == probe.wanted || has_changed && probe.goal != Goal::Requested {
+            return Status::Finished;
         }
         if has_changed {
             probe.series = self.new_series();
@@ -108,13 +90,12 @@ impl<S: System> World<S> {
                 refused - probe.refused_before,
                 probe.wanted
             );
-            return attempts.failed(stall, leader, &detail);
+            return attempts.failed(stall, self.leader().unwrap_or(attempts.began.node), &detail);
         }
         let Some(leader) = self.next_attempt(attempts) else { return Status::Pending };
         let Series { asked, refused_before, .. } = probe.series;
         if asked >= REFUSALS && refused - refused_before >= asked && !committed.is_joint() {
-            let substitute = self.substitute(leader, attempts.count / REFUSALS);
-            let Some(wanted) = substitute.filter(|_| probe.goal != Goal::Restore) else {
+            let Some(wanted) = self.substitute(leader, attempts.count / REFUSALS) else {
                 return Status::Finished;
             };
             (probe.goal, probe.wanted, probe.series) = (Goal::Substitute, wanted, self.new_series());

@@ -9,9 +9,12 @@ mod change;
 mod read;
 mod transfer;
 
+use crate::plan::Quantifier;
+use crate::predicate::Predicate;
 use crate::queue::event::Scheduled;
 use crate::record::admin_requests::Orders;
 use crate::replica::System;
+use crate::verdict::Measured;
 use crate::world::World;
 use crate::world::faults::Standing;
 use attempt::{Attempts, Status};
@@ -42,10 +45,17 @@ pub(crate) struct Probes {
     lag: LagWatch,
     /// The counts of admin requests before the first probe.
     orders: Option<Orders>,
+    /// The results of `finally` before the probes of the last stage, by the number of the expectation.
+    finally: Vec<(usize, Measured)>,
     pub failure: Option<Finding>,
 }
 
 impl Probes {
+    /// The result of an expectation, if it was measured before the probes.
+    pub(crate) fn measured_before(&self, number: usize) -> Option<&Measured> {
+        self.finally.iter().find(|(own, _)| *own == number).map(|(_, measured)| measured)
+    }
+
     pub(crate) fn is_active(&self) -> bool {
         self.active.is_some()
     }
@@ -58,6 +68,13 @@ impl<S: System> World<S> {
     /// be repaired by the crash in stage 2.
     pub(crate) fn start_probe(&mut self, is_last_stage: bool) -> bool {
         let Some((leader, term)) = self.leader_and_term() else { return false };
+        let mut finally = self.watch.expected.iter().filter(|one| one.quantifier == Quantifier::Finally);
+        // Probes change the leader, the members and the log, which `finally` must not see.
+        if is_last_stage {
+            self.probes.finally = finally.map(|one| (one.number, self.measure_condition(one))).collect();
+        } else if finally.any(|one| !matches!(one.condition.as_predicate(), Some(Predicate::LogsEqual))) {
+            return false;
+        }
         let since = if is_last_stage { 0 } else { term };
         let mut probe = None;
         if self.can_probe_requests() {
