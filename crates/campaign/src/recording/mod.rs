@@ -22,6 +22,7 @@ use crate::recording::recorder::{Camera, Detail, Recorder};
 use crate::recording::reel::{Frame, Plight, Reel, Timers};
 use crate::recording::tape::Tape;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use whitewater_check::finding::Findings;
 use whitewater_check::property::Property;
@@ -57,6 +58,8 @@ pub struct Film {
     ended: Vec<(u32, NodeId, Moment)>,
     reels: Vec<Reel>,
     tape: Tape,
+    /// The bytes attached to each durable snapshot, by node and last index.
+    snapshots: BTreeMap<(NodeId, Index), Vec<u8>>,
     /// For each node, its timers, each with the first moment for which they are valid.
     timers: Vec<Vec<(Moment, Timers)>>,
     /// The shortest election timeout.
@@ -184,6 +187,11 @@ impl Film {
     #[must_use]
     pub fn log(&self) -> &NodeLog {
         &self.log
+    }
+
+    /// The bytes attached to a snapshot of a node. `None` if it never became durable.
+    pub(crate) fn snapshot_metadata(&self, node: NodeId, index: Index) -> Option<&[u8]> {
+        self.snapshots.get(&(node, index)).map(Vec::as_slice)
     }
 
     /// The timers of a node at a moment.

@@ -9,6 +9,7 @@ use crate::recording::reel::{Change, Frame, Log, Plight, Reel, Timers};
 use crate::recording::tape::Tape;
 use crate::recording::{Film, Instant, Moment};
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use whitewater_check::finding::Findings;
@@ -80,6 +81,7 @@ fn plight(scene: &dyn Scene, node: NodeId) -> Plight {
 pub(super) struct Recorder {
     moments: Vec<Instant>,
     nodes: Vec<Seen>,
+    snapshots: BTreeMap<(NodeId, Index), Vec<u8>>,
     plights: Vec<Plight>,
     findings: Findings,
     mistakes: Vec<At>,
@@ -114,8 +116,12 @@ impl Recorder {
         let moment = self.moments.len();
         let mut ended = None;
         for (node, seen) in (0..).map(NodeId).zip(&mut self.nodes) {
+            let covered = seen.covered_on_disk;
             if let Some(step) = seen.take(scene, node, moment) {
                 ended = Some((step, node));
+            }
+            if seen.covered_on_disk != covered {
+                self.snapshots.insert((node, seen.covered_on_disk), scene.snapshot_metadata(node).to_vec());
             }
         }
         self.moments.push(Instant { time: scene.time(), ended, noted: scene.noted() });
@@ -123,7 +129,7 @@ impl Recorder {
 
     /// Returns the film, with the trace of its run.
     pub(super) fn developed(self, records: Vec<Record>) -> Film {
-        let Self { moments, nodes, plights, findings, mistakes, leases, contents, log } = self;
+        let Self { moments, nodes, snapshots, plights, findings, mistakes, leases, contents, log } = self;
         let (reels, timers) = nodes.into_iter().map(|seen| (seen.reel, seen.timers)).unzip();
         let tape = Tape::new(records);
         let ends = (0..).zip(&moments).filter_map(|(moment, instant)| {
@@ -138,7 +144,7 @@ impl Recorder {
             reels,
             tape,
             timers,
-            patience: 0,
+            snapshots, patience: 0,
             plights,
             findings,
             mistakes,

@@ -73,7 +73,7 @@ impl Slice<'_> {
                 {
                     let text = match self.is_voter(node) {
                         true => format!("{node} has started no election since the faults ended"),
-                        false => format!("{node} is not a voter in its own configuration"),
+                        false => self.non_voter(node, last),
                     };
                     self.tell(150, node, last, "§5.2", (Topic::End, text));
                 }
@@ -96,7 +96,8 @@ impl Slice<'_> {
         let last = self.records(since, usize::MAX).rfind(|(_, record)| asks(record));
         let Some((place, _)) = last else { return false };
         let nth = ordinal(steps.len() as u32);
-        let text = format!("{node} starts its {nth} pre-vote since the faults ended; none won a quorum");
+        let text =
+            format!("{node} starts its {nth} pre-vote since the faults ended; none led to an election");
         self.tell_of(150, place, "thesis §9.6", text);
         true
     }

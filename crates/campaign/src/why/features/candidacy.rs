@@ -17,7 +17,7 @@ impl Slice<'_> {
         self.film.tape().event(began.step).map(|(place, _)| place)
     }
 
-    /// Adds the transfer or pre-vote that started an election.
+    /// Adds the transfer or pre-vote that started an election. A pre-vote matters only if it deposes a leader.
     pub(in crate::why) fn candidacy(&mut self, node: NodeId, term: Term) {
         let Some(place) = self.election_start(node, term) else { return };
         let event = self.record(place);
@@ -25,7 +25,7 @@ impl Slice<'_> {
         if receives(event, "TimeoutNow") {
             self.tell_of(98, place, "thesis §3.10", (Topic::Vote, text));
             self.film.tape().sender(place).into_iter().for_each(|sent| self.timeout_now(97, sent));
-        } else if receives(event, "PreVoteReply") && self.timed {
+        } else if receives(event, "PreVoteReply") && !self.leaders(self.film.before(place)).is_empty() {
             self.tell_of(70, place, "thesis §9.6", (Topic::Vote, text));
         }
     }

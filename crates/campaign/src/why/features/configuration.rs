@@ -41,6 +41,15 @@ impl Slice<'_> {
         }
     }
 
+    /// Says that a node is not a voter, and in which configuration.
+    pub(in crate::why) fn non_voter(&self, node: NodeId, moment: Moment) -> String {
+        let members = self.film.frame(node, moment).members;
+        let unused = self.configuration(node, Index::MAX, moment).filter(|(_, latest)| *latest != members);
+        let unused = unused.map(|(index, latest)| format!("; it has not adopted entry {index} ({latest})"));
+        let used = self.sourced(node, members, moment);
+        format!("{node} is not a voter in its own configuration: {used}{}", unused.unwrap_or_default())
+    }
+
     /// The entry that a node took a configuration from. The same configuration may occur more than once.
     fn source(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
         let all = self.configurations(node, moment);

@@ -5,8 +5,8 @@ use crate::why::format::{commas, message, occasion, shortfall};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::statement::{Evidence, Statement};
-use whitewater_check::types::{Command, Index};
-use whitewater_sim::administered::Administered;
+use whitewater_check::types::{Command, Index, NodeId};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, What};
 
 /// How many chunks are listed before a faulty snapshot is restored.
@@ -64,14 +64,14 @@ impl Slice<'_> {
             }
             _ => return None,
         };
-        self.request_before(Administered::ChangeAsked, place);
+        self.admin_request(place);
         Some(("§6", topic, text))
     }
 
-    /// Adds the last request of a kind that the node at this position has received.
-    fn request_before(&mut self, what: Administered, place: usize) {
+    /// Adds the last request for a transfer to this target that the node at this position has received.
+    fn transfer_request(&mut self, to: NodeId, place: usize) {
         let node = self.record(place).node;
-        let is = |record: &Record| record.node == node && Administered::of(record) == Some(what);
+        let is = |record: &Record| record.node == node && record.event() == TraceEvent::TransferAsked { to };
         if let Some((asked, _)) = self.records(0, place + 1).rfind(|(_, record)| is(record)) {
             self.admin_request(asked);
         }
@@ -82,7 +82,7 @@ impl Slice<'_> {
         let (node, cause) = (self.record(place).node, occasion(self.record(place)));
         let (term, reason) = match (says, other.says) {
             (ReportedTransfer { to }, _) => {
-                self.request_before(Administered::TransferAsked, place);
+                self.transfer_request(to, place);
                 let text = format!("{node} reports the transfer to {to} as complete{cause}, but {other}");
                 return Some(("thesis §3.10", Topic::Other, text));
             }

@@ -1,6 +1,7 @@
 //! Finds the step since which a node's configuration does not follow from its log and snapshot (§6, §7).
 
 use crate::recording::Moment;
+use crate::recording::reel::Frame;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
@@ -23,8 +24,7 @@ impl Slice<'_> {
     pub(super) fn adopts_on_append(&self) -> bool {
         let adopts = |node| {
             self.film.reel(node).memory.changes.iter().any(|change| {
-                let [old, new] =
-                    [change.moment.saturating_sub(1), change.moment].map(|at| self.film.frame(node, at));
+                let [old, new] = self.transition(node, change.moment);
                 let is_new = old.up && old.members != new.members && new.role == Role::Follower;
                 let first = || {
                     let mut all = self.configurations(node, change.moment).into_iter();
@@ -77,20 +77,14 @@ impl Slice<'_> {
         }
         let frame = self.film.frame(node, since);
         let latest = self.configuration(node, Index::MAX, since);
-        let instead = latest.map_or(", which no entry in its log contains".to_owned(), |(index, members)| {
+        let instead = latest.map_or(" instead of the initial one".to_owned(), |(index, members)| {
             self.proposed(node, index, since);
             format!(" instead of entry {index} ({members})")
         });
         let used = name(frame.members);
         let text = format!("{node} uses {used}{instead}{}", self.trigger(node, since));
-        let same_elsewhere = |other| {
-            let since = self.misconfigured_since(other, moment);
-            since.is_some_and(|at| {
-                self.film.frame(other, at).members == frame.members && self.is_from_snapshot(other, at)
-            })
-        };
         let taken = self.snapshot_origin(node, frame.covered, self.film.noted(since));
-        match taken.filter(|_| self.is_from_snapshot(node, since) || self.all().any(same_elsewhere)) {
+        match taken.filter(|_| self.is_from_snapshot(node, since)) {
             Some(taken) => {
                 self.tell_of(205, place, "§7", (Topic::Configuration, text));
                 let text = format!(
@@ -105,17 +99,33 @@ impl Slice<'_> {
         true
     }
 
-    /// Returns true if only the node's snapshot can have supplied the configuration that it has after a step:
-    /// no later entry overrides it, and it is not what the node would have by ignoring the snapshot.
+    /// Returns true if the node's snapshot supplied the configuration that it has after a step.
     fn is_from_snapshot(&self, node: NodeId, moment: Moment) -> bool {
-        let [old, new] = [moment.saturating_sub(1), moment].map(|at| self.film.frame(node, at));
-        let kept = if old.up && old.life == new.life { old.members } else { self.initial(node) };
-        let latest = self.configuration(node, Index::MAX, moment);
-        new.covered > 0 && new.members != kept && latest.is_none_or(|(index, _)| index <= new.covered)
+        let [old, new] = self.transition(node, moment);
+        let is_restart = !old.up || old.life != new.life;
+        let is_overridden =
+            self.configuration(node, Index::MAX, moment).is_some_and(|(at, _)| at > new.covered);
+        if new.covered == 0 || is_overridden {
+            return false;
+        }
+        let metadata = self.film.snapshot_metadata(node, new.covered).unwrap_or_default();
+        if let Some(stored) = Membership::of_bytes(metadata) {
+            return stored == new.members;
+        }
+        // The format is unknown. The snapshot is the source unless ignoring it gives the same result.
+        let kept = if is_restart { self.initial(node) } else { old.members };
+        metadata.is_empty() && new.members.everybody() == 0
+            || new.members != kept && (is_restart || old.covered != new.covered)
+    }
+
+    /// The state of a node before and after a step. Other moments pass while a step waits for its disk.
+    fn transition(&self, node: NodeId, moment: Moment) -> [Frame; 2] {
+        let before = self.film.event(node, moment).map_or(moment, |(place, _)| self.film.before(place));
+        [before, moment].map(|at| self.film.frame(node, at))
     }
 
     /// The position at which the snapshot that a node has was taken, by this node or another.
-    pub(in crate::why) fn snapshot_origin(&self, node: NodeId, index: Index, until: usize) -> Option<usize> {
+    fn snapshot_origin(&self, node: NodeId, index: Index, until: usize) -> Option<usize> {
         let (place, wrote) = self.records(0, until).rfind(|(_, record)| {
             record.node == node && record.what == What::WroteSnapshot && record.event().log_index() == index
         })?;
