@@ -16,7 +16,7 @@ FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
-.PHONY: help run test test-all test-libraries test-browser test-languages test-machines packages api lint
+.PHONY: help run test test-all test-variants test-libraries test-browser test-languages test-machines packages api lint
 .PHONY: doc fuzz fast zoo paper samples bench bench-instructions
 help:
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST)
@@ -31,7 +31,7 @@ test: ## format, all Rust tests, many seeds of every scenario, and every planted
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3
 	@.ci/summary
 # `packages` comes last, because it replaces the tested command with an unoptimised one.
-test-all: test lint api test-libraries test-browser test-languages test-machines bench-instructions packages ## everything that CI runs
+test-all: test lint api test-variants test-libraries test-browser test-languages test-machines bench-instructions packages ## everything that CI runs
 	@.ci/summary
 lint: ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) \
@@ -42,6 +42,8 @@ api: ## documentation warnings, and the public API against the released one; API
 		cargo doc --workspace --lib --no-deps $(LIBRARIES)
 	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
+test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
+	$(STEP) variants env VARIANT_SEEDS=$(or $(VARIANT_SEEDS),20) $(CARGO_TEST) --test worlds correct_variants
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(CARGO_TEST) --no-run --quiet
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports

@@ -1,0 +1,131 @@
+//! The counterpart of the bug zoo: correct variants of Raft, which must pass the campaigns without a waiver.
+//!
+//! They are switches in an implementation that shares no code with the built-in node. `VARIANT_SEEDS` sets the
+//! min number of seeds for each variant. By default, each runs the combined campaign until it has deviated.
+
+mod admin;
+mod catalog;
+mod clients;
+mod election;
+mod log;
+mod message;
+mod node;
+mod replication;
+mod storage;
+
+use crate::runs::load;
+use catalog::{ALL, DEVIATED, Variant};
+use node::Options;
+use whitewater_sim::plan::Plan;
+use whitewater_sim::run::{Runner, Settings, Simulation};
+use whitewater_sim::scenario::Scenario;
+use whitewater_sim::verdict::Outcome;
+
+const CAMPAIGNS: [&str; 5] = ["combined", "small", "snapshots", "membership", "production"];
+
+/// Variants that occur together, modelled on etcd, hashicorp/raft and openraft.
+const COMBINATIONS: [&[Variant]; 3] = [
+    &[
+        Variant::AsyncStorage,
+        Variant::EarlyVoteRequest,
+        Variant::FutureTermPreVote,
+        Variant::Pipelining,
+        Variant::BareHeartbeats,
+        Variant::ForwardedWrites,
+        Variant::FollowerReads,
+        Variant::ConfigurationOnCommit,
+    ],
+    &[
+        Variant::EarlyVoteRequest,
+        Variant::DeferredCommit,
+        Variant::BackgroundApply,
+        Variant::SeparateTruncation,
+        Variant::TermlessTimeoutNow,
+        Variant::TrailingLog,
+    ],
+    &[
+        Variant::VoteRecordsLeader,
+        Variant::ResumesLeadership,
+        Variant::ReadsAtInitialEntry,
+        Variant::LearnerFirst,
+        Variant::LearnerLeads,
+    ],
+];
+
+fn plan(campaign: &Scenario, seed: u64, variants: &[Variant]) -> Plan {
+    let mut plan = campaign.plan(seed);
+    let options = &mut plan.system.options;
+    options.insert("variants".into(), variants.iter().map(|variant| variant.bit()).sum());
+    options.insert("read_index".into(), 1);
+    if !variants.contains(&Variant::LeaseFromAppends) {
+        options.remove("lease_reads");
+    }
+    plan
+}
+
+/// Runs a plan, and describes its failure if it has one.
+fn failure(plan: Plan, variants: &[Variant]) -> Option<String> {
+    let verdict =
+        Simulation::<Options>::new().run(plan, &Settings::default()).expect("the plan is supported");
+    let unmet = verdict.expected.iter().find(|expected| !expected.held && !expected.over_seeds);
+    (verdict.outcome() != Outcome::Held || unmet.is_some()).then(|| {
+        let finding = verdict.found().next().or(verdict.stalled.as_ref());
+        format!("{variants:?}, {} seed {}: {finding:?} {unmet:?}", verdict.scenario, verdict.seed)
+    })
+}
+
+#[test]
+fn correct_variants_deviate_and_pass_the_campaigns() {
+    let seeds: u64 =
+        std::env::var("VARIANT_SEEDS").map_or(0, |text| text.parse().expect("VARIANT_SEEDS is a number"));
+    let campaigns = CAMPAIGNS.map(|name| load(&format!("campaign/{name}.json")));
+    let mut failures = vec![];
+    for (number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
+        DEVIATED.set(0);
+        let first = number * 1_000_000;
+        let mut run =
+            |campaign, seed| failures.extend(failure(plan(campaign, first + seed, variants), variants));
+        for seed in 0..seeds {
+            let others = &campaigns[1..];
+            run(&campaigns[0], seed);
+            run(&others[(number + seed) as usize % others.len()], seed);
+        }
+        // A pass says nothing about a variant that never deviated, so a rare one gets more seeds.
+        let idle = || variants.iter().find(|variant| DEVIATED.get() & variant.bit() == 0);
+        (seeds..seeds + 200).take_while(|_| idle().is_some()).for_each(|seed| run(&campaigns[0], seed));
+        failures.extend(idle().map(|variant| format!("{variant:?} never deviated")));
+    }
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+fn no_deviation_is_recorded_without_a_variant() {
+    let campaign = load("campaign/combined.json");
+    DEVIATED.set(0);
+    for seed in 1..=2 {
+        assert_eq!(failure(plan(&campaign, seed, &[]), &[]), None);
+    }
+    assert_eq!(DEVIATED.get(), 0);
+}
+
+/// Reading at the applied index is safe only as long as followers show clients nothing newer.
+#[test]
+fn an_unsafe_combination_of_variants_fails() {
+    let campaign = load("campaign/combined.json");
+    let variants = [Variant::BackgroundApply, Variant::FollowerReads, Variant::ForwardedWrites];
+    let failure = (1..=100).find_map(|seed| failure(plan(&campaign, seed, &variants), &variants));
+    let failure = failure.expect("a stale read is found");
+    assert!(
+        ["FreshReads", "LogOrder", "Linearizability"].iter().any(|name| failure.contains(name)),
+        "{failure}"
+    );
+}
+
+#[test]
+fn the_manual_lists_every_variant() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/variations.md");
+    let manual = std::fs::read_to_string(path).expect("the page exists");
+    for variant in ALL {
+        assert!(manual.contains(&format!("`{variant:?}`")), "{variant:?}");
+    }
+}

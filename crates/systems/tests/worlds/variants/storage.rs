@@ -1,0 +1,107 @@
+//! Persistence and snapshots, and which messages wait for the disk.
+
+use super::catalog::Variant;
+use super::log::Log;
+use super::message::{Body, Message, Stamp};
+use super::node::{Io, Node};
+use whitewater_check::membership::Membership;
+use whitewater_check::types::{Entry, Index, NodeId, Term};
+use whitewater_sim::contract_types::{HardState, Snapshot};
+
+impl Node {
+    pub(super) fn persist_vote(&mut self, term: Term, vote: Option<NodeId>, io: &mut Io<'_>) {
+        (self.term, self.vote, self.storage.dirty) = (term, vote, true);
+        io.write(Some(HardState { term, vote }), None);
+    }
+
+    pub(super) fn persist_entries(&mut self, from: Index, entries: &[Entry], io: &mut Io<'_>) {
+        self.log.replace(from, entries);
+        self.storage.dirty = true;
+        io.write(None, Some((from, entries)));
+    }
+
+    pub(super) fn sync(&mut self, io: &mut Io<'_>) {
+        if !std::mem::take(&mut self.storage.dirty) {
+            return;
+        }
+        let written = (self.term, self.log.last_index());
+        if self.has(Variant::AsyncStorage) {
+            self.storage.syncs.push_back((written, vec![]));
+            io.sync_async(0);
+        } else {
+            self.storage.durable = written;
+            io.sync();
+        }
+    }
+
+    pub(super) fn synced(&mut self, io: &mut Io<'_>) {
+        let (written, messages) = self.storage.syncs.pop_front().expect("a sync is pending");
+        self.storage.durable = written;
+        for (to, message) in messages {
+            io.send(to, &message);
+        }
+    }
+
+    pub(super) fn send(&mut self, to: NodeId, body: Body, io: &mut Io<'_>) {
+        self.reply(to, Stamp { step: io.step(), clock: io.clock() }, body, io);
+    }
+
+    pub(super) fn reply(&mut self, to: NodeId, stamp: Stamp, body: Body, io: &mut Io<'_>) {
+        self.sync(io);
+        let is_promise = !self.leads()
+            && !matches!(body, Body::VoteReply(false) | Body::Rejected { .. } | Body::HeartbeatReply);
+        let message = Message { term: self.term, stamp, body };
+        match self.storage.syncs.back_mut() {
+            Some((_, waiting)) if is_promise => waiting.push((to, message)),
+            pending => {
+                Variant::AsyncStorage
+                    .deviates_if(pending.is_some_and(|(written, _)| written.0 > self.storage.durable.0));
+                io.send(to, &message);
+            }
+        }
+    }
+
+    pub(super) fn capture(&self, io: &mut Io<'_>) -> Snapshot {
+        let state = io.capture();
+        if let Some(bytes) = self.log.configuration(self.applied).1.to_bytes() {
+            io.attach(state, &bytes);
+        }
+        let last_term = self.log.term(self.applied).expect("the last applied entry is in the log");
+        Snapshot { last_index: self.applied, last_term, state }
+    }
+
+    pub(super) fn compact(&mut self, io: &mut Io<'_>) {
+        // A node that is still joining does not know the configuration at its applied index.
+        if self.applied == self.snapshot.last_index || self.log.configuration(self.applied).1.voters == 0 {
+            return;
+        }
+        self.snapshot = self.capture(io);
+        io.write_snapshot(None, self.snapshot, None);
+        self.storage.dirty = true;
+        self.sync(io);
+        let trailing = if self.has(Variant::TrailingLog) { 5 } else { 0 };
+        self.log.compact(self.applied.saturating_sub(trailing));
+    }
+
+    pub(super) fn install(&mut self, snapshot: Snapshot, io: &mut Io<'_>) -> Body {
+        let index = snapshot.last_index;
+        if index > self.decided && !self.log.contains((snapshot.last_term, index)) {
+            io.write_snapshot(None, snapshot, Some((index + 1, &[])));
+            self.storage.dirty = true;
+            self.sync(io);
+            self.restore(snapshot, io);
+        }
+        self.decide(index);
+        Body::Accepted { index, commit: self.commit }
+    }
+
+    pub(super) fn restore(&mut self, snapshot: Snapshot, io: &mut Io<'_>) {
+        let index = snapshot.last_index;
+        let members =
+            Membership::of_bytes(io.attached(snapshot.state)).expect("a snapshot has a configuration");
+        io.restore(snapshot);
+        self.log = Log::new((snapshot.last_term, index), members);
+        (self.snapshot, self.members) = (snapshot, members);
+        (self.decided, self.commit, self.applied) = (index, index, index);
+    }
+}
