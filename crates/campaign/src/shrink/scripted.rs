@@ -85,6 +85,13 @@ pub(super) fn told_nearby(plan: &Plan, story: &Story, end: Nanos) -> Plan {
     plan
 }
 
+/// Like [`told`], with the original minimum election timeout, on which leases and PreVote depend. The maximum is so
+/// long that timers still rarely expire by themselves.
+pub(super) fn told_with_leases(plan: &Plan, story: &Story, end: Nanos) -> Plan {
+    let election_timeout_max = plan.timing.election_timeout_max.max(30 * QUIET.1);
+    Plan { timing: Timing { election_timeout_max, ..plan.timing }, ..told(plan, story, end) }
+}
+
 /// The same timing with election timers that do not expire by themselves.
 pub(super) fn quiet(timing: Timing) -> Timing {
     Timing { election_timeout_min: QUIET.0, election_timeout_max: QUIET.1, ..timing }

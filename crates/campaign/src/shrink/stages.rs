@@ -3,7 +3,9 @@
 use crate::shrink::Shrinker;
 use crate::shrink::candidate::luck;
 use crate::shrink::ddmin::ddmin;
-use crate::shrink::scripted::{asked, calm, left_alone, mailed, only_last, struck, told, told_nearby};
+use crate::shrink::scripted::{
+    asked, calm, left_alone, mailed, only_last, struck, told, told_nearby, told_with_leases,
+};
 use crate::shrink::search::Dice;
 use crate::shrink::{Candidate, MS};
 use std::ops::Range;
@@ -81,7 +83,7 @@ impl Shrinker<'_> {
         let ways = match self.goal.is_stall() {
             true => left_alone(&plan, story).to_vec(),
             false => {
-                vec![told(&plan, story, end), told_nearby(&plan, story, end), struck(&plan, story, end)]
+                [told, told_nearby, told_with_leases, struck].map(|write| write(&plan, story, end)).to_vec()
             }
         };
         for trail in [self.goal.trail.clone(), None] {
@@ -120,7 +122,7 @@ impl Shrinker<'_> {
             && let Some(story) = run.story.as_deref()
         {
             let plan = &self.now.plan;
-            let ways = [told(plan, story, plan.run_for), told_nearby(plan, story, plan.run_for)];
+            let ways = [told, told_nearby, told_with_leases].map(|write| write(plan, story, plan.run_for));
             self.take(&mut ways.into_iter(), u64::MAX);
             self.leave_out(1, true);
         }

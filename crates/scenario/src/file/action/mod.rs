@@ -169,8 +169,8 @@ acts! {
     /// Replace nodes in one membership change. Requires the system option `members`.
     "replace" => Replace(Replace),
         r#"{ "at": "1s", "do": { "replace": { "node": "n3", "with": "outsider" } } }"#;
-    /// Replace a node's disk as an operator does: remove the node, wipe it, add it as a learner, and promote
-    /// it once it has caught up. Requires the system option `members`.
+    /// Replace a node's disk as an operator does: remove the node, wipe it once every member has applied
+    /// the removal, and add it again. Requires the system option `members`.
     "replace_disk" => ReplaceDisk(At),
         r#"{ "at": "1s", "do": { "replace_disk": { "node": "n3" } } }"#;
     /// Change the configuration to exactly these voters and learners. Requires the system option `members`.

@@ -167,6 +167,7 @@ impl<S: System> World<S> {
         let environment = &mut self.environment;
         let asked = environment.clients.narrate(node, environment.now, &environment.keys);
         environment.invoke(&asked);
+        self.watch.completions.sent(asked.request.command);
         if environment.processes[node.slot()].up {
             self.tell_request(node, asked.request.command);
             self.receive(node, Input::Request(asked.request));
@@ -182,6 +183,7 @@ impl<S: System> World<S> {
             Ask::Again => environment.note_client(What::AskedAgain, node, asked.request.command),
             Ask::Get(_) | Ask::Put(_) | Ask::Append(_) | Ask::CompareAndSet(_) => environment.invoke(&asked),
         }
+        self.watch.completions.sent(asked.request.command);
         if environment.processes[node.slot()].up {
             self.tell_request(node, asked.request.command);
             self.receive(node, Input::Request(asked.request));
@@ -237,17 +239,28 @@ impl<S: System> World<S> {
         self.environment.note(node, What::Disk(DiskState::Damaged), Detail::default());
     }
 
-    /// Crashes a node and empties its disk.
+    /// Crashes a node and empties its disk. If it has left the cluster, it comes back as a new node.
     pub(crate) fn wipe(&mut self, node: NodeId) {
+        let members = self.roster.committed.members().everybody() | self.members().everybody();
+        let is_member = members & node.bit() != 0;
         self.crash(node);
         let environment = &mut self.environment;
         let disk = &mut environment.processes[node.slot()].disk;
-        self.nemesis.wipes.push(Wipe { node, term: disk.hard_state().term, last_index: disk.last_index() });
+        if is_member {
+            self.nemesis.wipes.push(Wipe {
+                node,
+                term: disk.hard_state().term,
+                last_index: disk.last_index(),
+            });
+        }
         disk.wipe();
         environment.note(node, What::Disk(DiskState::Wiped), Detail::default());
         if environment.checked {
             let at = environment.at(node);
             environment.checks.wiped(at);
+            if !is_member {
+                environment.checks.replaced(node);
+            }
         }
     }
 

@@ -128,10 +128,12 @@ impl<S: System> World<S> {
         let number = number as usize;
         let act = self.plan.timeline[number].clone();
         let luck = self.timeline.key.subkey(number as u64);
+        let requests = self.request_counts();
         let Some(sequel) = self.perform(&act.act, act.lasts, luck) else {
             self.environment.news = Aspects::ALL;
             return self.timeline.set(number, Progress::Waiting);
         };
+        self.track_completion(number, requests);
         if act.standing {
             self.timeline.standing.push(sequel);
         }
