@@ -10,9 +10,6 @@ use alloc::vec::Vec;
 use crate::progress::Partial;
 use crate::types::{Index, NodeId, Snapshot};
 
-/// The number of heartbeats for which a silent follower delays compaction.
-const PATIENCE: u32 = 10;
-
 /// The chunked snapshots in flight.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Pieces {
@@ -75,26 +72,27 @@ impl Pieces {
     }
 
     /// Records a reply to a chunk of any snapshot, and returns the snapshot that the follower is being sent.
-    pub(crate) fn replied(&mut self, from: NodeId) -> Option<&mut Partial> {
+    pub(crate) fn replied(&mut self, from: NodeId, patience: u32) -> Option<&mut Partial> {
         let receiver = self.receivers.iter_mut().find(|receiver| receiver.node == from)?;
-        receiver.patience = PATIENCE;
+        receiver.patience = patience;
         Some(&mut receiver.sent)
     }
 
     /// Records that a follower's matchIndex has advanced.
     #[inline]
-    pub(crate) fn advanced(&mut self, from: NodeId, match_index: Index, last_applied: Index) {
+    pub(crate) fn advanced(&mut self, from: NodeId, match_index: Index, last_applied: Index, patience: u32) {
         if !self.receivers.is_empty() {
-            self.receivers
-                .retain_mut(|receiver| receiver.node != from || receiver.advance(match_index, last_applied));
+            self.receivers.retain_mut(|receiver| {
+                receiver.node != from || receiver.advance(match_index, last_applied, patience)
+            });
         }
     }
 }
 
 impl Receiver {
     /// Returns false if the follower has caught up, or has finished a round without reducing its lag.
-    fn advance(&mut self, match_index: Index, last_applied: Index) -> bool {
-        self.patience = PATIENCE;
+    fn advance(&mut self, match_index: Index, last_applied: Index, patience: u32) -> bool {
+        self.patience = patience;
         if match_index < self.goal {
             return true;
         }

@@ -5,7 +5,8 @@
 
 use alloc::vec::Vec;
 
-use crate::types::NodeId;
+use crate::members::NodeSet;
+use crate::types::{Index, NodeId};
 
 /// What the clock of the process shows. The unit is the driver's choice; it must be the same everywhere.
 pub type Time = u64;
@@ -90,6 +91,17 @@ impl Contact {
 pub(crate) struct Transfer {
     pub(crate) to: NodeId,
     pub(crate) since: Time,
+}
+
+/// A round of catching up (thesis §4.2.1), which starts when the leader refuses to promote a learner. Under
+/// load a distant learner is always a little behind; finishing a round in time shows that it keeps up.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct PromotionRound {
+    pub(crate) since: Time,
+    /// The commit index at that time.
+    pub(crate) goal: Index,
+    /// The learners that reached the goal within an election timeout.
+    pub(crate) finished: NodeSet,
 }
 
 /// The reads of a leader, and its confirmations.

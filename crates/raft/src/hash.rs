@@ -15,6 +15,7 @@ impl<C: Hash> Hash for Node<C> {
             contact,
             pre_votes,
             transfer,
+            promotion,
             reads,
             pieces,
             history,
@@ -30,6 +31,9 @@ impl<C: Hash> Hash for Node<C> {
             features: _,
         } = self;
         (state, disk, contact, pre_votes, transfer, reads, pieces, history, all_vote, own_slot).hash(hasher);
+        if let Some(round) = promotion {
+            round.hash(hasher);
+        }
     }
 }
 

@@ -137,7 +137,8 @@ impl<C: Clone> Node<C> {
         }
         if self.state.progress[slot].accept(match_index) {
             self.advance_commit(out);
-            self.pieces.advanced(self.state.voters[slot], match_index, self.state.last_applied);
+            let patience = self.feature_rules.snapshot_patience;
+            self.pieces.advanced(self.state.voters[slot], match_index, self.state.last_applied, patience);
         }
         let room = self.window.room(&self.state.progress[slot]);
         if self.state.progress[slot].is_ready(last_index, room) {

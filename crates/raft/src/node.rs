@@ -11,7 +11,7 @@ use core::slice;
 use crate::catch_up::Pieces;
 use crate::disk::Disk;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
-use crate::features::{Contact, Features, Reads, Time, Transfer};
+use crate::features::{Contact, Features, PromotionRound, Reads, Time, Transfer};
 use crate::log::Log;
 use crate::members::{History, Members};
 use crate::message::{Body, Extension, Message};
@@ -39,6 +39,7 @@ pub struct Node<C> {
     /// The nodes that would vote for this one in the next term, itself first.
     pub(crate) pre_votes: Vec<NodeId>,
     pub(crate) transfer: Option<Transfer>,
+    pub(crate) promotion: Option<PromotionRound>,
     pub(crate) reads: Reads,
     pub(crate) pieces: Pieces,
     /// The configurations in the log, if the cluster can change its members.
@@ -124,6 +125,7 @@ impl<C: Clone> Node<C> {
             contact,
             pre_votes: Vec::new(),
             transfer: None,
+            promotion: None,
             reads: Reads::default(),
             pieces: Pieces::default(),
             history: History::default(),
@@ -313,6 +315,7 @@ impl<C: Clone> Node<C> {
             out.set_timer(Timer::Election, Reason::SteppedDown);
             self.refuse_reads(leader, out);
             self.pieces.forget_receivers();
+            self.promotion = None;
         }
         self.state.voted_for = (self.rules.remembered_vote)(&self.state, term);
         self.state.current_term = term;

@@ -9,11 +9,15 @@ use alloc::vec::Vec;
 use core::iter;
 
 use crate::effects::Effects;
+use crate::features::{PromotionRound, Time};
 use crate::members::{Members, NodeSet, Placed};
 use crate::node::Node;
 use crate::progress::Progress;
 use crate::quorum;
 use crate::types::{Index, NodeId, Role, Snapshot};
+
+/// For how many election timeouts a round of catching up vouches for the learners that finished it.
+const ROUND_VALIDITY: Time = 4;
 
 /// Why a node does not change the members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +69,10 @@ impl<C: Clone> Node<C> {
         if let Some(node) =
             voters.iter().filter(|node| now.learners.contains(*node)).find(|node| self.lags(*node))
         {
+            if self.round_within(1).is_none() {
+                let (since, goal) = (self.now, self.state.commit_index);
+                self.promotion = Some(PromotionRound { since, goal, finished: NodeSet::default() });
+            }
             return Err(Unchanged::Behind(node));
         }
         let changes = |node: &NodeId| now.voters.contains(*node) != voters.contains(*node);
@@ -80,8 +88,28 @@ impl<C: Clone> Node<C> {
     fn lags(&self, learner: NodeId) -> bool {
         let Some(slot) = self.state.slot(learner) else { return false };
         let patience = self.features.election_timeout_max;
-        !(self.rules.has_caught_up)(&self.state.progress[slot], self.state.commit_index)
+        let round = self.round_within(ROUND_VALIDITY).filter(|round| round.finished.contains(learner));
+        let goal = round.map_or(self.state.commit_index, |round| round.goal);
+        !(self.rules.has_caught_up)(&self.state.progress[slot], goal)
             || !(self.rules.is_in_touch)(self.contact.voters[slot], self.now, patience)
+    }
+
+    /// The latest round of catching up, if it started within this many election timeouts.
+    fn round_within(&self, timeouts: Time) -> Option<PromotionRound> {
+        let limit = self.features.election_timeout_max.saturating_mul(timeouts);
+        self.promotion.filter(|round| self.now.saturating_sub(round.since) < limit)
+    }
+
+    /// Records which learners have finished the current round.
+    fn update_round(&mut self) {
+        let Some(round) = self.round_within(1) else { return };
+        let has_finished = |learner: &NodeId| {
+            self.state
+                .progress(*learner)
+                .is_some_and(|progress| (self.rules.has_caught_up)(progress, round.goal))
+        };
+        let finished = self.state.members.learners.iter().filter(has_finished).collect();
+        self.promotion = Some(PromotionRound { finished, ..round });
     }
 
     /// Appends a configuration to the leader's log, uses it from now on, and sends it.
@@ -93,6 +121,7 @@ impl<C: Clone> Node<C> {
         let index = self.append(Some(command), out);
         self.history.push(Placed { index, members });
         self.use_members();
+        self.promotion = None;
         self.send_now(out);
         self.ask_new_members(out);
         Some(index)
@@ -106,6 +135,7 @@ impl<C: Clone> Node<C> {
         if self.state.role != Role::Leader {
             return;
         }
+        self.update_round();
         let members = self.state.members;
         let is_latest = self.history.all().last().is_some_and(|last| last.index == self.state.members_since);
         if is_latest && members.is_joint() && (self.rules.leaves_joint)(&self.state) {

@@ -77,8 +77,8 @@ impl<C: Clone> Node<C> {
         // A late reply must not restart a snapshot that the follower has acknowledged.
         let lacks_it = |slot: &usize| self.state.progress[*slot].match_index < last_index;
         let Some(slot) = self.state.slot(from).filter(lacks_it) else { return };
-        let begun = self.pieces.replied(from).filter(|begun| begun.snapshot.last_index == last_index);
-        let Some(begun) = begun else { return };
+        let begun = self.pieces.replied(from, self.feature_rules.snapshot_patience);
+        let Some(begun) = begun.filter(|begun| begun.snapshot.last_index == last_index) else { return };
         let before = begun.arrived;
         begun.arrived = (self.rules.resume_at)(before, arrived);
         if begun.arrived > before {

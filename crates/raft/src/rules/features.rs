@@ -7,8 +7,8 @@ use crate::members::{Members, NodeSet};
 use crate::state::State;
 use crate::types::{NodeId, Role};
 
-/// Further decisions about reads, pre-votes and membership changes. Copy [`FeatureRules::THESIS`], replace a
-/// function, and pass the result to [`Node::set_feature_rules`](crate::node::Node::set_feature_rules).
+/// Further decisions about reads, pre-votes, snapshots and membership. Copy [`FeatureRules::THESIS`], replace
+/// a field, and pass the result to [`Node::set_feature_rules`](crate::node::Node::set_feature_rules).
 #[non_exhaustive]
 pub struct FeatureRules<C> {
     /// Returns true if the node's heartbeat reply counts toward a read quorum of the given voters.
@@ -19,11 +19,15 @@ pub struct FeatureRules<C> {
     pub awaits_pre_votes: fn(&State<C>) -> bool,
     /// Returns true if the change to the node's current configuration is complete.
     pub change_is_complete: fn(&State<C>) -> bool,
+    /// For how many heartbeats after a follower's last reply the leader keeps the snapshot that it is sending,
+    /// and the entries after it.
+    pub snapshot_patience: u32,
 }
 
 impl<C> FeatureRules<C> {
     /// The decisions of Ongaro's thesis.
-    pub const THESIS: Self = Self { counts_for_reads, round_start, awaits_pre_votes, change_is_complete };
+    pub const THESIS: Self =
+        Self { counts_for_reads, round_start, awaits_pre_votes, change_is_complete, snapshot_patience: 10 };
 }
 
 // A derive would require `C: Copy`.

@@ -286,6 +286,23 @@ fn a_learner_that_is_silent_may_not_vote() {
 }
 
 #[test]
+fn under_load_a_learner_is_promoted_after_a_recent_round_within_an_election_timeout() {
+    let behind = Err(Unchanged::Behind(n(4)));
+    for (finished, asked, expected) in [(MAX - 1, MAX, Ok(4)), (MAX, MAX, behind), (1, 4 * MAX, behind)] {
+        let mut n1 = leader_of("members 1 2 3 learning 4");
+        n1.receive(2, accepted(2, 2));
+        assert_eq!(change(&mut n1, &[1, 2, 3, 4], &[]), behind);
+        n1.request("x").unwrap();
+        (2..=3).for_each(|from| n1.receive(from, accepted(2, 3)));
+        for now in [finished, asked] {
+            n1.node.set_clock(now);
+            n1.receive(4, accepted(2, 2));
+        }
+        assert_eq!(change(&mut n1, &[1, 2, 3, 4], &[]), expected, "finished at {finished}, asked at {asked}");
+    }
+}
+
+#[test]
 fn a_leader_does_not_hand_over_to_a_node_that_no_longer_votes() {
     for learners in [vec![], vec![2]] {
         let mut n1 = leader(3, single);

@@ -27,6 +27,7 @@ const ALL: &[CombinedBug] = &[
     LATE_PRE_VOTE_STARTS_ELECTION,
     LEARNERS_CONFIRM_READS,
     LEASE_FROM_THE_REPEAT,
+    SNAPSHOT_STARTS_OVER,
 ];
 
 const NO_CORE_RULE: Plant = Plant::Rule(|_| {});
@@ -105,4 +106,17 @@ pub(super) const LEASE_FROM_THE_REPEAT: CombinedBug = CombinedBug {
         plant: NO_CORE_RULE,
     },
     replace: |rules| rules.round_start = |_, resent| resent,
+};
+
+pub(super) const SNAPSHOT_STARTS_OVER: CombinedBug = CombinedBug {
+    bug: Bug {
+        name: "snapshot-starts-over",
+        about: "A busy leader switches to each new snapshot before a slow follower acknowledges a chunk.",
+        section: "figure 13",
+        properties: &[Property::Progress],
+        seen: &[],
+        hunted_in: Hunt::Snapshots,
+        plant: NO_CORE_RULE,
+    },
+    replace: |rules| rules.snapshot_patience = 0,
 };

@@ -331,6 +331,7 @@ pub const BUGS: &[Bug] = &[
     replication::SKIPS_PREVIOUS_CHECK,
     storage::SKIPS_REPLAY,
     snapshots::SNAPSHOT_COVERS_UNAPPLIED,
+    combined::SNAPSHOT_STARTS_OVER.bug,
     members::SNAPSHOT_WITHOUT_MEMBERS,
     snapshots::SNAPSHOT_WITHOUT_SESSIONS,
     storage::SYNC_COVERS_LATER_WRITES,
