@@ -310,6 +310,11 @@ impl Checks {
         self.look_at_acknowledged(at);
     }
 
+    /// A node that was just wiped had left the cluster. It is a new node, which no earlier vote binds.
+    pub fn replaced(&mut self, node: NodeId) {
+        self.one_vote_a_term.replaced(node);
+    }
+
     /// Reads the logs of all live replicas and compares them with each other and with the recorded data, entry by
     /// entry.
     pub fn audit<R: Observe + ?Sized>(&mut self, at: At, replicas: &[(NodeId, &R)]) {

@@ -276,11 +276,14 @@ fn persist_before_send_a_term() {
 }
 
 #[test]
-fn persist_before_send_a_vote_and_a_candidacy() {
+fn persist_before_send_a_vote_and_a_counted_candidacy() {
     for brief in [granted(2, true), request(2)] {
         let mut bench = Bench::new(3);
         bench.disk(1, 2, None);
         bench.send(1, 2, brief);
+        if brief.kind == Kind::RequestVote {
+            bench.role(1, Role::Leader, 2);
+        }
         bench.assert_only(Property::PersistBeforeSend);
     }
 }

@@ -15,3 +15,4 @@ mod pre_votes;
 mod quorums;
 mod snapshots;
 mod states;
+mod variations;

@@ -3,6 +3,7 @@
 use crate::contract_types::{HardState, Snapshot, StateName};
 use crate::environment::Environment;
 use crate::node::disk::Condition;
+use crate::plan::CrashLeaves;
 use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::contents::Content;
@@ -23,6 +24,9 @@ impl Environment {
             return self.fail(node);
         }
         process.disk.write(hard_state, suffix);
+        if self.crash_leaves == CrashLeaves::All {
+            self.durable_at_once(node, hard_state, None, suffix);
+        }
         let (term, from, count) = self.absorb_record(node, hard_state, suffix);
         self.note(node, What::Wrote, Detail { term, a: from, b: count, ..Detail::default() });
         if self.contents.are_wanted() {
@@ -90,6 +94,9 @@ impl Environment {
                 self.checks.wrote_snapshot_members(at, last_index, members);
             }
         }
+        if self.crash_leaves == CrashLeaves::All {
+            self.durable_at_once(node, hard_state, Some(snapshot), suffix);
+        }
         self.absorb_record(node, hard_state, suffix);
         self.digest.absorb(last_index << 8 | u64::from(node.0), last_term << 32 ^ name.0);
         let detail = Detail { term: last_term, a: last_index, b: state.applied, ..Detail::default() };
@@ -144,13 +151,33 @@ impl Environment {
         process.disk.keep_no_more();
     }
 
+    /// Tells the checks that the record just written is durable without a sync, because no crash can lose it.
+    #[cold]
+    fn durable_at_once(
+        &mut self,
+        node: NodeId,
+        hard_state: Option<HardState>,
+        snapshot: Option<Snapshot>,
+        suffix: Option<(Index, &[Entry])>,
+    ) {
+        if !self.checked {
+            return;
+        }
+        let (at, hard_state) = (self.at(node), hard_state.map(|state| (state.term, state.vote)));
+        self.checks.durable(at, hard_state, suffix.filter(|_| snapshot.is_none()));
+        if let Some(Snapshot { last_index, last_term, .. }) = snapshot {
+            let tail = self.processes[node.slot()].disk.written_log();
+            self.checks.durable_snapshot(at, (last_index, last_term), suffix, &tail);
+        }
+    }
+
     /// Makes the oldest `records` written records of `node` durable.
     pub(crate) fn land(&mut self, node: NodeId, records: usize) {
         let at = self.at(node);
         let disk = &mut self.processes[node.slot()].disk;
         for _ in 0..records {
             let record = disk.land();
-            if self.checked {
+            if self.checked && self.crash_leaves != CrashLeaves::All {
                 let hard_state = record.hard_state.map(|state| (state.term, state.vote));
                 let suffix = disk.replaced_by(&record);
                 self.checks.durable(at, hard_state, suffix.filter(|_| !record.snapshot));
