@@ -100,7 +100,8 @@ pub(crate) const ENTRIES: &[Entry] = &[
     campaign("campaign/late", 12_000, 180).busy(),
     campaign("campaign/leases", 8_500, 25).busy().needing(Needs::All(&["lease_reads", "lease_drift"])),
     campaign("campaign/production", 18_000, 180).busy().needing(ANY_EXTENSION),
-    campaign("campaign/combined", 6_000, 160).busy(),
+    // Charged more than its steps, because its many actions and checks make each step slower.
+    campaign("campaign/combined", 6_500, 160),
     campaign("campaign/long", 54_000, 8).optional(),
 ];
 
