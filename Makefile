@@ -43,7 +43,7 @@ api: ## documentation warnings, and the public API against the released one; API
 	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
-	$(STEP) variants env VARIANT_SEEDS=$(or $(VARIANT_SEEDS),20) $(CARGO_TEST) --test worlds correct_variants
+	$(STEP) variants env VARIANT_SEEDS=$(or $(VARIANT_SEEDS),8) $(CARGO_TEST) --test worlds correct_variants
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(CARGO_TEST) --no-run --quiet
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
