@@ -1,7 +1,7 @@
 //! The counterpart of the bug zoo: correct variants of Raft, which must pass the campaigns without a waiver.
 //!
-//! They are switches in an implementation that shares no code with the built-in node. `VARIANT_SEEDS` sets the
-//! min number of seeds for each variant. By default, each runs the combined campaign until it has deviated.
+//! They are switches in an implementation that shares no code with the built-in node. `VARIANT_SEEDS` sets
+//! the min number of seeds for each variant. By default, each runs `combined` until it has deviated.
 
 mod admin;
 mod catalog;
