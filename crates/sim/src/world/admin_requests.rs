@@ -119,10 +119,11 @@ impl<S: System> World<S> {
     }
 
     /// Starts to replace the disks of `nodes`: each is removed, wiped, restarted and added again in its
-    /// former role. Returns `None` if no voter would remain.
+    /// former role. Returns `None` if no voter would remain, or an empty node could elect itself.
     fn replace_disks(&mut self, nodes: u64) -> Option<()> {
         let members = self.members();
-        if members.voters & !nodes == 0 {
+        let was_sole_voter = |node| self.roster.committed.was_sole_voter(node);
+        if members.voters & !nodes == 0 || nodes_of(nodes).any(was_sole_voter) {
             return None;
         }
         for node in nodes_of(nodes) {
@@ -198,7 +199,10 @@ impl<S: System> World<S> {
         let Some(place) = self.roster.wishes.iter().position(|wish| wish.number == number) else { return };
         let wish = self.roster.wishes[place];
         let is_done = match wish.replacement {
-            Some(position) => self.is_removed_everywhere(self.requests.replacements[position].node),
+            Some(position) => {
+                let node = self.requests.replacements[position].node;
+                self.is_removed_everywhere(node) && !self.wipe_revives_old_quorum(node)
+            }
             None => wish.is_done(self.environment.changed_to),
         };
         if is_done || self.settle.is_some() {

@@ -225,7 +225,7 @@ impl<S: System> World<S> {
         self.environment.answers.release(slot);
         if let Some(answer) = answer {
             self.environment.answered(answer);
-            self.watch_answer();
+            self.watch_answer(answer.command);
         }
     }
 

@@ -36,6 +36,8 @@ impl Recent {
 #[derive(Debug)]
 pub(crate) struct Committed {
     recent: Recent,
+    /// Each earlier configuration, with the index and term of the entry that ended it.
+    superseded: Vec<(Membership, Index, Term)>,
     /// The last entry that any node has committed.
     index: Index,
     term: Term,
@@ -43,7 +45,8 @@ pub(crate) struct Committed {
 
 impl Committed {
     pub(crate) fn new(initial: Membership) -> Self {
-        Self { recent: Recent { previous: initial, latest: initial, index: 0 }, index: 0, term: 0 }
+        let recent = Recent { previous: initial, latest: initial, index: 0 };
+        Self { recent, superseded: Vec::new(), index: 0, term: 0 }
     }
 
     /// The last committed configuration.
@@ -54,6 +57,11 @@ impl Committed {
     /// The index of the last committed configuration; 0 for the initial one.
     pub(crate) fn members_index(&self) -> Index {
         self.recent.index
+    }
+
+    /// Returns true if `node` alone was a quorum of an earlier configuration.
+    pub(crate) fn was_sole_voter(&self, node: NodeId) -> bool {
+        self.superseded.iter().any(|(members, ..)| members.has_quorum(node.bit()))
     }
 
     /// Reads the entries that `replica` is the first to commit. Returns true if one is a configuration.
@@ -70,12 +78,17 @@ impl Committed {
         }
         let before = self.recent.index;
         if replica.snapshot().0 > self.index {
+            let earlier = self.members();
             self.read_compacted(replica, processes);
+            self.superseded.extend((self.recent.index != before).then_some((earlier, self.index, self.term)));
         }
         for index in self.index + 1..=commit_index {
             let entry = replica.entry(index);
             self.recent.read(index, entry);
             (self.index, self.term) = (index, entry.term);
+            if self.recent.index == index {
+                self.superseded.push((self.recent.previous, index, entry.term));
+            }
         }
         self.recent.index != before
     }
@@ -100,6 +113,18 @@ impl Committed {
 }
 
 impl<S: System> World<S> {
+    /// Returns true if wiping `node` would leave a quorum of an earlier configuration unaware of its end.
+    /// An empty node passes through all of them as it catches up, so that quorum could elect a leader.
+    pub(crate) fn wipe_revives_old_quorum(&self, node: NodeId) -> bool {
+        self.roster.committed.superseded.iter().any(|&(members, index, term)| {
+            let unaware = self.node_set(|other| {
+                let disk = &self.environment.processes[other.slot()].disk;
+                disk.snapshot().last_index < index && term_at(disk, index) != Some(term)
+            });
+            members.has_quorum(unaware | node.bit())
+        })
+    }
+
     /// The configurations in which `node` needs a quorum to be elected and to commit; usually both are the
     /// same. `None` if Raft does not require the node to start elections.
     pub(crate) fn configurations_of(&self, node: NodeId) -> Option<[Membership; 2]> {
