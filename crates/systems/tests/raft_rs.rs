@@ -195,6 +195,37 @@ fn with_production_features_only_a_transfer_delays_the_end_of_a_leader() {
     assert!(delayed > 0);
 }
 
+/// The scenarios cover bugs that an adapter can have in restoring the configuration.
+#[test]
+fn a_restart_keeps_the_configuration() {
+    for name in ["restart-without-snapshot", "crash-during-replay"] {
+        let scenario = load(&format!("../crates/systems/tests/adapters/{name}.json"));
+        let Seeds::Fixed(seed) = scenario.seeds() else { panic!("{name} needs a fixed seed") };
+        assert_holds(&run::<RaftRs>(scenario.plan(seed)));
+    }
+}
+
+/// `reports/found/raft-rs.md` explains the violations that are accepted here.
+#[test]
+fn the_combined_campaign_finds_only_known_violations() {
+    let scenario = load("campaign/combined.json");
+    let mut markers = Markers::default();
+    for seed in 1..=60 {
+        let drawn = [("members", 2 + seed % 3), ("single_changes", seed % 2), ("snapshot_every", seed % 7)];
+        let options = [drawn, [("progress", 0), ("pre_vote", 1), ("read_index", 1)]].concat();
+        let verdict = run::<RaftRs>(plan(&scenario, seed, &options));
+        let is_single_voter = |finding: &Finding| {
+            finding.property == Property::PersistBeforeSend
+                && finding.facts.iter().any(|fact| fact.text.contains("sent AppendEntries with term"))
+        };
+        let mut unknown = verdict.found().filter(|finding| finding.property != Property::StepsDownInTime);
+        assert_eq!(unknown.find(|finding| !is_single_voter(finding)), None, "seed {seed}");
+        assert_eq!(verdict.settling, Settling::Settled, "seed {seed}");
+        markers.merge(&verdict.markers);
+    }
+    assert!(markers.count(Marker::SnapshotInstalled) > 0);
+}
+
 /// A client asks twice for the same read. The crate tells reads apart by a context, and the adapter must give each question
 /// one of its own.
 #[test]

@@ -47,6 +47,7 @@ def check(options: dict[str, int], timeline: list[object], violated: str | None)
     scenario = {
         "version": 1,
         "name": "claims",
+        "about": "A node makes a claim for the checkers to verify.",
         "nodes": 3,
         "run_for": "600ms",
         "settle": False,

@@ -41,6 +41,10 @@ func (n *node) idleTicks() int {
 	elapsed := int(n.electionElapsed.Int())
 	status := n.raw.BasicStatus()
 	if status.RaftState != raft.StateLeader {
+		if !n.active.hasVoter(n.id) {
+			// The node starts no election, so any number of ticks is idle.
+			return 2 * n.electionTick
+		}
 		return atLeastZero(int(n.electionTimeout.Int()) - elapsed - 1)
 	}
 	idle := ticksPerHeartbeat - int(n.heartbeatElapsed.Int()) - 1

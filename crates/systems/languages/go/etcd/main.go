@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/raft"
-	"go.etcd.io/etcd/raft/raftpb"
 
 	"whitewater"
 )
@@ -25,56 +24,64 @@ const (
 
 func main() {
 	whitewater.Run(whitewater.Program{
-		Name:     "etcd-raft",
-		Version:  "3.4.23",
-		Options:  []string{"pre_vote", "check_quorum", "read_index", "snapshot_every", "progress"},
+		Name:    "etcd-raft",
+		Version: "3.4.23",
+		Options: []string{
+			"pre_vote", "check_quorum", "read_index", "snapshot_every", "progress",
+			"members", "single_changes", "auto_leave", "step_down",
+		},
 		Transfer: true,
 		Start:    start,
 	})
 }
 
-// storage wraps the library's storage, which etcd's server also uses. That accepts a configuration only in a
-// snapshot, so the configuration is stored separately.
-type storage struct {
-	*raft.MemoryStorage
-	members raftpb.ConfState
-}
-
-func (s storage) InitialState() (raftpb.HardState, raftpb.ConfState, error) {
-	state, _, err := s.MemoryStorage.InitialState()
-	return state, s.members, err
-}
-
 func start(start whitewater.Start, do *whitewater.Effects) whitewater.Node {
+	option := func(name string, preset uint64) uint64 {
+		if value, isSet := start.Options[name]; isSet {
+			return value
+		}
+		return preset
+	}
 	n := &node{
-		id:            uint64(start.Node),
-		storage:       recovered(&start),
-		luck:          start.Luck,
-		tick:          start.Heartbeat / ticksPerHeartbeat,
-		hasReadIndex:  start.Options["read_index"] == 1,
-		snapshotEvery: snapshotEvery,
-		checksQuorum:  start.Options["check_quorum"] == 1,
+		id:             uint64(start.Node),
+		luck:           start.Luck,
+		tick:           start.Heartbeat / ticksPerHeartbeat,
+		hasPreVote:     option("pre_vote", 0) == 1,
+		hasReadIndex:   option("read_index", 0) == 1,
+		snapshotEvery:  option("snapshot_every", snapshotEvery),
+		changesMembers: option("members", 0) > 0,
+		singleChanges:  option("single_changes", 0) == 1,
+		autoLeave:      option("auto_leave", 0) == 1,
+		stepsDown:      option("step_down", 1) == 1,
 	}
-	if every, isSet := start.Options["snapshot_every"]; isSet {
-		n.snapshotEvery = every
-	}
+	// A removed node may not know it, and must not disrupt the others.
+	n.checksQuorum = option("check_quorum", 0) == 1 || n.changesMembers
 	// A timeout of n ticks ends between n - 1 and n ticks after its start. The library draws from n to 2n - 1.
 	n.electionTick = int(start.ElectionTimeout[0]/n.tick) + 1
-	applied, _ := n.storage.FirstIndex()
-	n.applied = applied - 1
 	// Stagger the ticks of different nodes.
 	n.ticked = do.Now() - time.Duration(n.luck)%n.tick
 	n.draw(do.Now())
+	n.load(&start)
+	n.open()
+	n.finish(do)
+	if option("progress", 1) == 0 {
+		return n
+	}
+	return tracked{n}
+}
+
+// open starts the library as a follower on the node's storage.
+func (n *node) open() {
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID:                        n.id,
 		ElectionTick:              n.electionTick,
 		HeartbeatTick:             ticksPerHeartbeat,
-		Storage:                   n.storage,
+		Storage:                   bootStorage{n.storage, n.active.confState(n.autoLeave)},
 		Applied:                   n.applied,
 		MaxSizePerMsg:             bytesPerAppend,
 		MaxInflightMsgs:           512,
 		CheckQuorum:               n.checksQuorum,
-		PreVote:                   start.Options["pre_vote"] == 1,
+		PreVote:                   n.hasPreVote,
 		DisableProposalForwarding: true,
 	})
 	must(err)
@@ -83,34 +90,7 @@ func start(start whitewater.Start, do *whitewater.Effects) whitewater.Node {
 	n.electionElapsed = inner.FieldByName("electionElapsed")
 	n.heartbeatElapsed = inner.FieldByName("heartbeatElapsed")
 	n.electionTimeout = inner.FieldByName("randomizedElectionTimeout")
-	n.finish(do)
-	if progress, isSet := start.Options["progress"]; isSet && progress == 0 {
-		return n
-	}
-	return tracked{n}
-}
-
-// recovered builds the storage from the persisted state.
-func recovered(start *whitewater.Start) storage {
-	s := storage{MemoryStorage: raft.NewMemoryStorage()}
-	for voter := 1; voter <= start.Voters; voter++ {
-		s.members.Voters = append(s.members.Voters, uint64(voter))
-	}
-	last := uint64(0)
-	if snapshot := start.Snapshot; snapshot != nil {
-		last = snapshot.LastIndex
-		must(s.ApplySnapshot(raftpb.Snapshot{
-			Data:     []byte(snapshot.State),
-			Metadata: raftpb.SnapshotMetadata{ConfState: s.members, Index: last, Term: snapshot.LastTerm},
-		}))
-	}
-	entries := make([]raftpb.Entry, len(start.Log))
-	for i, entry := range start.Log {
-		entries[i] = raftpb.Entry{Term: entry.Term, Index: last + 1 + uint64(i), Data: []byte(entry.Command)}
-	}
-	must(s.Append(entries))
-	must(s.SetHardState(raftpb.HardState{Term: start.Term, Vote: uint64(start.Vote), Commit: last}))
-	return s
+	n.pendingConfIndex = inner.FieldByName("pendingConfIndex")
 }
 
 func must(err error) {

@@ -20,12 +20,20 @@ const patience = 4
 type node struct {
 	id      uint64
 	raw     *raft.RawNode
-	storage storage
+	storage *raft.MemoryStorage
 	luck    uint64
 
-	checksQuorum, hasReadIndex bool
-	snapshotEvery              uint64
-	applied                    uint64
+	checksQuorum, hasPreVote, hasReadIndex bool
+	snapshotEvery                          uint64
+	applied                                uint64
+
+	changesMembers, singleChanges, autoLeave, stepsDown bool
+	// base is the configuration before the first entry of the log, and active the one that the library uses.
+	base, active configuration
+	// wanted is the configuration that an administrator waits for, or nil.
+	wanted *configuration
+	// pendingConfIndex is the index that the library must apply before it accepts another change.
+	pendingConfIndex reflect.Value
 
 	// For clock.go: the tick length, the time of the last tick and the timer's deadline.
 	tick, ticked, deadline time.Duration
@@ -36,8 +44,8 @@ type node struct {
 	// reads counts the reads, and confirmed are those that wait for the state machine.
 	reads     int
 	confirmed []raft.ReadState
-	// handsOverTo is the transfer target, or 0.
-	handsOverTo int
+	// transferTarget is 0 unless an administrator waits for a transfer.
+	transferTarget int
 	// rings counts active ticks. On a leader these are mostly heartbeats.
 	rings int
 
@@ -64,7 +72,10 @@ func (n *node) Message(_ int, body []byte, do *whitewater.Effects) {
 	must(err)
 	var message raftpb.Message
 	must(message.Unmarshal(data))
-	must(n.raw.Step(message))
+	// The library rejects replies from nodes outside its configuration.
+	if err := n.raw.Step(message); err != raft.ErrStepPeerNotFound || !n.changesMembers {
+		must(err)
+	}
 	n.finish(do)
 }
 
@@ -85,20 +96,14 @@ func (n *node) Request(command string, readOnly bool, do *whitewater.Effects) {
 	n.finish(do)
 }
 
-func (n *node) Transfer(to int, do *whitewater.Effects) {
-	n.draw(do.Now())
-	n.pass(do.Now())
-	status := n.raw.BasicStatus()
-	if status.RaftState != raft.StateLeader || status.LeadTransferee == uint64(to) || n.id == uint64(to) {
-		do.Transferred(to, whitewater.Refused)
-		return
+func (n *node) leads() bool { return n.raw.BasicStatus().RaftState == raft.StateLeader }
+
+// LeadsUnheard covers two quorum checks, because a peer may fall silent right after the first.
+func (n *node) LeadsUnheard() time.Duration {
+	if !n.checksQuorum {
+		return 0
 	}
-	if n.handsOverTo != 0 {
-		do.Transferred(n.handsOverTo, whitewater.GaveUp)
-	}
-	n.handsOverTo = to
-	n.raw.TransferLeader(uint64(to))
-	n.finish(do)
+	return 2 * time.Duration(n.electionTick+1) * n.tick
 }
 
 func (n *node) State() whitewater.State {
@@ -109,6 +114,9 @@ func (n *node) State() whitewater.State {
 		state.Role = whitewater.Leader
 	case raft.StateCandidate:
 		state.Role = whitewater.Candidate
+	}
+	if n.changesMembers {
+		state.Members = n.active.members()
 	}
 	return state
 }
@@ -144,14 +152,14 @@ func (n *node) giveUpSnapshots() {
 // finish processes the library's Ready after a step.
 func (n *node) finish(do *whitewater.Effects) {
 	n.setTimer(do)
-	for n.raw.HasReady() {
+	for n.raw.HasReady() || n.leaveJoint() {
 		ready := n.raw.Ready()
-		leads := n.raw.BasicStatus().RaftState == raft.StateLeader
-		if leads {
+		sendsFirst := n.maySendFirst(&ready)
+		if sendsFirst {
 			n.send(ready.Messages, do)
 		}
 		n.persist(&ready, do)
-		if !leads {
+		if !sendsFirst {
 			n.send(ready.Messages, do)
 		}
 		n.apply(ready.CommittedEntries, do)
@@ -160,48 +168,19 @@ func (n *node) finish(do *whitewater.Effects) {
 	}
 	n.answerReads(do)
 	n.takeSnapshot(do)
-	n.endTransfer(do)
+	n.reportChange(do)
+	n.stepDownIfRemoved()
+	n.reportTransfer(do)
+	// A membership change may have moved the next active tick.
+	n.setTimer(do)
 }
 
-func (n *node) persist(ready *raft.Ready, do *whitewater.Effects) {
-	if !raft.IsEmptyHardState(ready.HardState) {
-		must(n.storage.SetHardState(ready.HardState))
-	}
-	snapshot := received(&ready.Snapshot)
-	if !ready.MustSync && snapshot == nil {
-		return
-	}
-	record := whitewater.Record{Term: ready.HardState.Term, Vote: int(ready.HardState.Vote), Snapshot: snapshot}
-	if len(ready.Entries) > 0 {
-		record.From, record.Entries = ready.Entries[0].Index, n.translated(ready.Entries)
-	} else if snapshot != nil {
-		// The library drops its whole log for a snapshot.
-		record.From = snapshot.LastIndex + 1
-	}
-	do.Write(record)
-	do.Sync()
-	if snapshot != nil {
-		must(n.storage.ApplySnapshot(ready.Snapshot))
-		n.applied = snapshot.LastIndex
-		do.Restore(*snapshot)
-	}
-	must(n.storage.Append(ready.Entries))
-}
-
-func received(snapshot *raftpb.Snapshot) *whitewater.Snapshot {
-	if raft.IsEmptySnap(*snapshot) {
-		return nil
-	}
-	metadata := &snapshot.Metadata
-	return &whitewater.Snapshot{LastIndex: metadata.Index, LastTerm: metadata.Term, State: string(snapshot.Data)}
-}
-
-func (n *node) translated(entries []raftpb.Entry) []whitewater.Entry {
-	n.entries = n.entries[:0]
-	for i := range entries {
-		n.entries = append(n.entries, whitewater.Entry{Term: entries[i].Term, Command: string(entries[i].Data)})
-	}
-	return n.entries
+// maySendFirst reports whether messages may be sent while the Ready is being persisted (thesis §10.2.1). A single
+// voter must wait: it wins elections and commits entries before they are durable.
+func (n *node) maySendFirst(ready *raft.Ready) bool {
+	status := n.raw.BasicStatus()
+	commitsUnwritten := len(ready.Entries) > 0 && status.Commit >= ready.Entries[0].Index
+	return n.leads() && status.Term == n.hardState().Term && !commitsUnwritten
 }
 
 func (n *node) apply(entries []raftpb.Entry, do *whitewater.Effects) {
@@ -212,6 +191,11 @@ func (n *node) apply(entries []raftpb.Entry, do *whitewater.Effects) {
 	do.Apply(entries[0].Index, n.translated(entries))
 	for i, entry := range n.entries {
 		n.applied = entries[i].Index
+		if change, isChange := changeIn(&entries[i]); isChange {
+			n.keepMetadata(do)
+			do.Sync()
+			n.active = fromConfState(n.raw.ApplyConfChange(change))
+		}
 		// A leader has proposed the entries of its term itself.
 		if entry.Command != "" && status.RaftState == raft.StateLeader && entry.Term == status.Term {
 			do.Reply(entry.Command, n.applied)
@@ -231,35 +215,6 @@ func (n *node) answerReads(do *whitewater.Effects) {
 		do.Answer(string(command))
 	}
 	n.confirmed = waiting
-}
-
-// takeSnapshot replaces the applied entries by a snapshot if there are enough of them.
-func (n *node) takeSnapshot(do *whitewater.Effects) {
-	first, err := n.storage.FirstIndex()
-	must(err)
-	if n.snapshotEvery == 0 || n.applied+1-first < n.snapshotEvery {
-		return
-	}
-	term, err := n.storage.Term(n.applied)
-	must(err)
-	name := do.Capture()
-	do.Write(whitewater.Record{Snapshot: &whitewater.Snapshot{LastIndex: n.applied, LastTerm: term, State: name}})
-	_, err = n.storage.CreateSnapshot(n.applied, &n.storage.members, []byte(name))
-	must(err)
-	must(n.storage.Compact(n.applied))
-}
-
-func (n *node) endTransfer(do *whitewater.Effects) {
-	status := n.raw.BasicStatus()
-	if n.handsOverTo == 0 || status.LeadTransferee != 0 {
-		return
-	}
-	outcome := whitewater.Done
-	if status.RaftState == raft.StateLeader {
-		outcome = whitewater.GaveUp
-	}
-	do.Transferred(n.handsOverTo, outcome)
-	n.handsOverTo = 0
 }
 
 func (n *node) send(messages []raftpb.Message, do *whitewater.Effects) {

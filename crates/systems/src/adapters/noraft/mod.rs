@@ -62,7 +62,9 @@ impl System for Noraft {
         if boot.node.0 < founders {
             config.voters.extend((0..founders).map(|node| noraft::NodeId::new(node.into())));
         }
-        let kept = Membership::of_bytes(effects.attached(boot.snapshot.state));
+        // Without a snapshot, `state` may name a state that another node has captured.
+        let kept = Membership::of_bytes(effects.attached(boot.snapshot.state))
+            .filter(|_| boot.snapshot.last_index > 0);
         let config = kept.map_or(config, members::config_of);
         let entry = |entry: &Entry| match entry.command {
             Some(command) => Membership::of(command)

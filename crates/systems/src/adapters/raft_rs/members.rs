@@ -11,7 +11,6 @@ use raft::eraftpb::{
 };
 use raft::{INVALID_ID, StateRole};
 use whitewater_check::membership::Membership;
-use whitewater_check::types::NodeId;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::text::nodes_of;
 
@@ -27,17 +26,8 @@ impl Server {
         if raft.state != StateRole::Leader || now.is_joint() || raft.has_pending_conf() {
             return effects.change_refused();
         }
-        let itself = ours(raft.id).map_or(0, NodeId::bit);
-        if wanted.voters & itself == 0 {
-            // A leader that is not a voter panics when it commits (`maybe_commit`). So it hands over first, as in TiKV.
-            let heir = nodes_of(wanted.voters & now.voters).next();
-            heir.into_iter().for_each(|heir| self.node.transfer_leader(theirs(heir)));
-            self.carry_out(effects);
-            return effects.change_refused();
-        }
-        self.wanted = Some(wanted);
         if now == wanted {
-            return self.tell_members(effects);
+            return effects.members_changed(wanted);
         }
         let is_single = (now.voters ^ wanted.voters | now.learners ^ wanted.learners).count_ones() == 1;
         let outgoing = if is_single && self.single_changes { 0 } else { now.voters };
@@ -46,18 +36,28 @@ impl Server {
         if self.node.propose_conf_change(context, change(now, next)).is_err() {
             return effects.change_refused();
         }
+        self.wanted = Some(wanted);
         self.carry_out(effects);
     }
 
     /// Reports the wanted members when they are applied.
     pub(super) fn tell_members(&mut self, effects: &mut Effects<'_, Self>) {
         let Some(wanted) = self.wanted else { return };
-        if self.node.raft.state != StateRole::Leader {
-            self.wanted = None;
-        } else if self.members() == wanted {
+        if self.members() == wanted {
             self.wanted = None;
             effects.members_changed(wanted);
+        } else if self.node.raft.state != StateRole::Leader {
+            self.wanted = None;
         }
+    }
+
+    /// Whether a leader must renew its snapshot: a node rejects a snapshot that does not list it.
+    pub(super) fn snapshot_lacks_member(&self) -> bool {
+        let (raft, store) = (&self.node.raft, self.node.store());
+        let index = store.snapshot.last_index;
+        let listed = store.members_at(index).everybody();
+        let mut members = raft.prs().iter().filter_map(|(id, _)| ours(*id));
+        index > 0 && raft.state == StateRole::Leader && members.any(|node| listed & node.bit() == 0)
     }
 
     /// Applies the configuration in an entry.
@@ -67,9 +67,9 @@ impl Server {
         let state =
             self.node.apply_conf_change(&change(now, next)).expect("raft-rs rejected a membership change");
         debug_assert_eq!(shown(&state), next, "from {now}");
-        // The crate leaves it to the application to stop a leader that was removed (issue 373 of raft-rs).
+        // The crate leaves it to the application to stop a removed or demoted leader (issue 373 of raft-rs).
         let raft = &mut self.node.raft;
-        if raft.state == StateRole::Leader && raft.prs().get(raft.id).is_none() {
+        if self.steps_down && raft.state == StateRole::Leader && !raft.promotable() {
             raft.become_follower(raft.term, INVALID_ID);
         }
     }

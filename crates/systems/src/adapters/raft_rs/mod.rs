@@ -4,7 +4,7 @@
 //! `Ready` in the order that the crate prescribes: it sends the messages that need not wait, applies the committed
 //! entries, writes and syncs the hard state and the entries, and then sends the messages that waited for the disk. It
 //! does not write the commit index of the hard state: Raft does not need it (figure 2), and a restarted node learns it
-//! again. Only a committed change of the members is remembered.
+//! again. With `members` it does, so that a restarted node does not return to an older configuration.
 //!
 //! When enough entries are applied, the adapter writes the state as a snapshot and removes the entries that the
 //! snapshot covers. A snapshot that is sent contains only the name of the state. After a leader has sent a snapshot to
@@ -12,25 +12,25 @@
 //! adapter reports that the snapshot was lost, as an application does after a timeout.
 //!
 //! The module `store` implements the storage trait that the crate reads, `messages` says what messages mean, and `members`
-//! changes the members of the cluster. `translate` has the words of the crate for ours.
+//! changes the members of the cluster. `requests` handles clients and transfers, and `translate` converts types.
 //!
 //! The crate draws its election timeouts from the random numbers of the thread, which a seed does not control. So after
 //! every call, the adapter sets the timeout to a draw that depends on the seed, the node, the term and the role. The
 //! only way to do this is a hidden method for the crate's own tests. The adapter cannot wait for a change of the
 //! timeout, because a new draw may equal the old one.
 //!
-//! Reads go through the log, unless the scenario sets `read_index`. The adapter refuses a request to a node that is not
-//! leader, because the crate would forward it to the leader. A panic of the crate is a finding.
+//! A panic of the crate is a finding.
 
 mod members;
 mod messages;
+mod requests;
 mod store;
 mod translate;
 
 use crate::adapters::raft_rs::members::{members_after, shown};
 use crate::adapters::raft_rs::messages::send;
 use crate::adapters::raft_rs::store::{Store, received};
-use crate::adapters::raft_rs::translate::{command, confirmed, data, is_change, ours, theirs};
+use crate::adapters::raft_rs::translate::{command, confirmed, is_change, ours, theirs};
 use raft::eraftpb::{Entry as TheirEntry, Message};
 use raft::{Config, ProgressState, RawNode, Ready, SnapshotStatus, StateRole};
 use std::fmt;
@@ -41,7 +41,7 @@ use whitewater_sim::chance::{between, mix};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::plan::{MEMBERS, SystemConfig};
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Snapshot, Timer, Transferred};
+use whitewater_sim::words::{HardState, Snapshot, Timer};
 
 /// The number of ticks between two heartbeats.
 const TICKS_PER_HEARTBEAT: u64 = 5;
@@ -65,7 +65,9 @@ const PATIENCE: u64 = 4 * TICKS_PER_HEARTBEAT;
 /// if a run is about something else.
 ///
 /// `pre_vote` and `check_quorum` switch on the settings of the same names. With `read_index`, reads do not go through the
-/// log.
+/// log. With `follower_reads` as well, followers and learners serve them too.
+///
+/// `step_down` is 1 by default: the adapter makes a removed or demoted leader a follower. The crate does not.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftRs {
     own_timeouts: bool,
@@ -74,10 +76,12 @@ pub struct RaftRs {
     pre_vote: bool,
     check_quorum: bool,
     read_index: bool,
+    follower_reads: bool,
     /// How many members the cluster begins with, if it can change them; otherwise 0.
     members: u8,
     /// Whether a change of one voter takes one entry, without a joint configuration.
     single_changes: bool,
+    steps_down: bool,
 }
 
 impl RaftRs {
@@ -102,8 +106,10 @@ impl System for RaftRs {
             pre_vote: false,
             check_quorum: false,
             read_index: false,
+            follower_reads: false,
             members: 0,
             single_changes: false,
+            steps_down: true,
         };
         for (name, &value) in &choice.options {
             let switch = match name.as_str() {
@@ -116,6 +122,8 @@ impl System for RaftRs {
                     continue;
                 }
                 "single_changes" => &mut system.single_changes,
+                "step_down" => &mut system.steps_down,
+                "follower_reads" => &mut system.follower_reads,
                 "progress" => &mut system.tells_progress,
                 "pre_vote" => &mut system.pre_vote,
                 "check_quorum" => &mut system.check_quorum,
@@ -123,7 +131,8 @@ impl System for RaftRs {
                 _ => {
                     return Err(Unsupported(format!(
                         "raft-rs has no option `{name}`; valid options: progress, snapshot_every, \
-                         pre_vote, check_quorum, read_index, members and single_changes"
+                         pre_vote, check_quorum, read_index, follower_reads, members, single_changes \
+                         and step_down"
                     )));
                 }
             };
@@ -149,7 +158,9 @@ impl System for RaftRs {
         let config =
             Config { pre_vote: self.pre_vote, check_quorum: self.check_quorum, ..config(&boot, tick) };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let kept = Membership::of_bytes(effects.attached(boot.snapshot.state));
+        // Without a snapshot, `state` may name a state that another node has captured.
+        let kept = Membership::of_bytes(effects.attached(boot.snapshot.state))
+            .filter(|_| boot.snapshot.last_index > 0);
         let founders = if self.members > 0 { self.members } else { boot.voters };
         // A node that is not a member begins with those that are, because later entries only hold changes.
         let members = kept.unwrap_or_else(|| Membership::of_first(founders.into()));
@@ -170,12 +181,14 @@ impl System for RaftRs {
             tells_progress,
             snapshot_every,
             read_index,
+            follower_reads: self.follower_reads,
             reads: Vec::new(),
             asked: 0,
             leads_unheard,
-            hands_over_to: None,
+            transfer_target: None,
             changes: self.members > 0,
             single_changes: self.single_changes,
+            steps_down: self.steps_down,
             wanted: None,
         };
         if boot.snapshot.last_index > 0 {
@@ -220,17 +233,19 @@ pub struct Server {
     snapshot_every: u64,
     /// Whether reads are answered without a log entry.
     read_index: bool,
+    follower_reads: bool,
     /// The reads that are confirmed and wait for the state machine: its index, and the command.
     reads: Vec<(Index, Command)>,
     /// The number of reads that were asked for. It makes each of them unique for the crate, also if a client asks twice:
     /// otherwise the answer to an old question would confirm the new one.
     asked: u64,
     leads_unheard: Option<Nanos>,
-    /// The node to which this one hands leadership over.
-    hands_over_to: Option<NodeId>,
+    /// The target of the transfer that an administrator waits for.
+    transfer_target: Option<NodeId>,
     /// Whether the members of the cluster can change.
     changes: bool,
     single_changes: bool,
+    steps_down: bool,
     /// The members that an administrator waits for.
     wanted: Option<Membership>,
 }
@@ -284,15 +299,7 @@ impl Replica for Server {
     }
 
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
-        let raft = &self.node.raft;
-        if raft.state != StateRole::Leader || raft.lead_transferee == Some(theirs(to)) {
-            return effects.transferred(to, Transferred::Refused);
-        }
-        self.node.transfer_leader(theirs(to));
-        if let Some(other) = self.hands_over_to.replace(to) {
-            effects.transferred(other, Transferred::GaveUp);
-        }
-        self.carry_out(effects);
+        self.start_transfer(to, effects);
     }
 }
 
@@ -364,67 +371,30 @@ impl Server {
         }
     }
 
-    fn request(&mut self, command: Command, read_only: bool, effects: &mut Effects<'_, Self>) {
-        let raft = &self.node.raft;
-        if raft.state != StateRole::Leader {
-            return effects.refuse(command, NotLeader { hint: ours(raft.leader_id) });
-        }
-        if read_only && self.read_index {
-            // A leader that has committed nothing in its term ignores this, and the client asks again.
-            self.asked += 1;
-            let mut context = data(command);
-            context.extend(self.asked.to_le_bytes());
-            return self.node.read_index(context);
-        }
-        if self.node.propose(Vec::new(), data(command)).is_err() {
-            effects.refuse(command, NotLeader { hint: None });
-        }
-    }
-
     /// Carries out everything that the crate asks for after a call.
     fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
         while self.node.has_ready() {
             let mut ready = self.node.ready();
             self.reads.extend(ready.take_read_states().into_iter().filter_map(confirmed));
             send(&ready.take_messages(), effects);
-            self.apply(&ready.take_committed_entries(), effects);
+            let committed = ready.take_committed_entries();
+            // A change can make the leader step down, which the crate forbids until the `Ready` is advanced.
+            let first_change = committed.iter().position(is_change).unwrap_or(committed.len());
+            let (early, late) = committed.split_at(first_change);
+            self.apply(early, effects);
             self.persist(&mut ready, effects);
             send(&ready.take_persisted_messages(), effects);
-            let mut rest = self.node.advance(ready);
+            let mut rest = self.node.advance_append(ready);
             send(&rest.take_messages(), effects);
+            self.apply(late, effects);
             self.apply(&rest.take_committed_entries(), effects);
             self.node.advance_apply();
         }
         self.answer_reads(effects);
-        self.compact(self.snapshot_every, effects);
-        self.end_transfer(effects);
+        self.compact(if self.snapshot_lacks_member() { 1 } else { self.snapshot_every }, effects);
+        self.report_transfer(effects);
         self.tell_members(effects);
         self.draw_timeout();
-    }
-
-    /// Answers the confirmed reads whose index is applied.
-    fn answer_reads(&mut self, effects: &mut Effects<'_, Self>) {
-        let applied = self.node.raft.raft_log.applied;
-        self.reads.retain(|&(index, command)| {
-            let is_due = index <= applied;
-            if is_due {
-                effects.answer(command);
-            }
-            !is_due
-        });
-    }
-
-    /// Reports the end of a transfer: the node no longer leads, or the crate has given the transfer up.
-    fn end_transfer(&mut self, effects: &mut Effects<'_, Self>) {
-        let raft = &self.node.raft;
-        let outcome = match raft.state {
-            StateRole::Leader if raft.lead_transferee.is_some() => return,
-            StateRole::Leader => Transferred::GaveUp,
-            StateRole::Follower | StateRole::Candidate | StateRole::PreCandidate => Transferred::Done,
-        };
-        if let Some(to) = self.hands_over_to.take() {
-            effects.transferred(to, outcome);
-        }
     }
 
     /// Takes a snapshot if there are at least so many applied entries, and removes these entries.
@@ -456,6 +426,10 @@ impl Server {
         self.node.mut_store().append(entries);
         let written = first.into_iter().flat_map(|first| first..first + count).map(|index| self.entry(index));
         let written: Vec<Entry> = written.collect();
+        if self.changes {
+            // Written atomically with the entries: a log must not hold two changes beyond the commit index.
+            effects.keep(&self.node.raft.raft_log.committed.to_le_bytes());
+        }
         match snapshot {
             Some(snapshot) => {
                 // The snapshot replaces the whole log: the crate installs one only if the log does not have its last
@@ -479,7 +453,7 @@ impl Server {
                 self.apply_members(entry);
                 // The crate must not go back to an older configuration when it restarts, so it must not forget that this
                 // one is committed.
-                effects.keep(&entry.index.to_le_bytes());
+                effects.keep(&self.node.raft.raft_log.committed.to_le_bytes());
                 effects.sync();
             }
             let (command, raft) = (command(entry), &self.node.raft);

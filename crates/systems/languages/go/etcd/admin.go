@@ -1,0 +1,94 @@
+package main
+
+import (
+	"go.etcd.io/etcd/raft"
+	"go.etcd.io/etcd/raft/raftpb"
+
+	"whitewater"
+)
+
+// Leadership transfers and membership changes. The library reports the result of neither, so the adapter derives
+// it from the node's state.
+
+func (n *node) Transfer(to int, do *whitewater.Effects) {
+	n.draw(do.Now())
+	n.pass(do.Now())
+	target := uint64(to)
+	if !n.leads() || n.transferTarget == to || n.id == target || !n.active.hasVoter(target) {
+		do.Transferred(to, whitewater.Refused)
+		return
+	}
+	if n.transferTarget != 0 {
+		do.Transferred(n.transferTarget, whitewater.GaveUp)
+	}
+	n.transferTarget = to
+	n.raw.TransferLeader(target)
+	n.finish(do)
+}
+
+// reportTransfer waits until the node knows the next leader: stepping down does not mean that the target won.
+func (n *node) reportTransfer(do *whitewater.Effects) {
+	status := n.raw.BasicStatus()
+	awaitsLeader := status.RaftState == raft.StateFollower && status.Lead == 0
+	if n.transferTarget == 0 || status.LeadTransferee != 0 || awaitsLeader {
+		return
+	}
+	outcome := whitewater.GaveUp
+	if status.Lead == uint64(n.transferTarget) {
+		outcome = whitewater.Elected
+	}
+	do.Transferred(n.transferTarget, outcome)
+	n.transferTarget = 0
+}
+
+func (n *node) ChangeMembers(members whitewater.Members, do *whitewater.Effects) {
+	n.draw(do.Now())
+	n.pass(do.Now())
+	if !n.acceptsChange() || n.active.isJoint() {
+		do.ChangeRefused()
+		return
+	}
+	wanted := fromMembers(&members)
+	n.wanted = &wanted
+	if count := len(n.active.changeTo(wanted, n.autoLeave).Changes); count > 0 {
+		next := wanted
+		if count > 1 || !n.singleChanges {
+			next.Outgoing = n.active.Voters
+		}
+		must(n.raw.ProposeConfChange(n.active.changeTo(next, n.autoLeave)))
+	}
+	n.finish(do)
+}
+
+// acceptsChange is false if the library would drop a proposed change or silently replace it with a no-op.
+func (n *node) acceptsChange() bool {
+	return n.leads() && n.raw.BasicStatus().LeadTransferee == 0 && n.pendingConfIndex.Uint() <= n.applied
+}
+
+// leaveJoint proposes the final configuration if that is due, and reports whether it did.
+func (n *node) leaveJoint() bool {
+	isDue := n.active.isJoint() && !n.autoLeave && n.acceptsChange()
+	if isDue {
+		must(n.raw.ProposeConfChange(raftpb.ConfChangeV2{}))
+	}
+	return isDue
+}
+
+// reportChange acknowledges the requested configuration once it is applied.
+func (n *node) reportChange(do *whitewater.Effects) {
+	isDone := n.wanted != nil && *n.wanted == n.active
+	if isDone {
+		do.MembersChanged(*n.active.members())
+	}
+	if isDone || !n.leads() {
+		n.wanted = nil
+	}
+}
+
+// stepDownIfRemoved reopens the library on a leader that no longer votes. Version 3.4 keeps such a leader in
+// office and has no call for stepping down.
+func (n *node) stepDownIfRemoved() {
+	if n.stepsDown && n.leads() && !n.active.hasVoter(n.id) {
+		n.open()
+	}
+}
