@@ -19,7 +19,7 @@ use whitewater_sim::verdict::Verdict;
 pub struct Replay {
     /// The verdict on the run, with its whole trace.
     pub verdict: Verdict,
-    /// Whether the run violates the same property at the same step.
+    /// Whether the run violates the same property at the same step, or repeatedly from an earlier one.
     pub same_finding: bool,
     /// Whether the digests at the end are equal.
     pub same_digest: bool,
@@ -66,7 +66,11 @@ fn run(
     let same_digest = verdict.digest == found.digest;
     // Steps are counted from 1. A finding before the first step is recorded as step 1.
     let step = |finding: &Finding| u64::from(finding.at.step.max(1));
-    let same_finding = counterpart(&verdict, found).is_some_and(|finding| step(&finding) == found.step);
+    // Only the first violation of an invariant is kept, and a newer check may find one sooner in the same run.
+    let repeats =
+        verdict.early.iter().any(|early| early.finding.property == found.property && early.count > 1);
+    let same_finding = counterpart(&verdict, found)
+        .is_some_and(|now| step(&now) == found.step || same_digest && repeats && step(&now) < found.step);
     let parting = ladder.and_then(|ladder| ladder.parting(&verdict.ladder, same_digest));
     Ok(Replay { verdict, same_finding, same_digest, ended_early: stop_early, parting, story })
 }

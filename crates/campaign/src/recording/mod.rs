@@ -29,7 +29,7 @@ use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_sim::contents::Content;
-use whitewater_sim::plan::Plan;
+use whitewater_sim::plan::{CrashLeaves, Plan};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::Leases;
@@ -64,6 +64,8 @@ pub struct Film {
     timers: Vec<Vec<(Moment, Timers)>>,
     /// The shortest election timeout.
     patience: Nanos,
+    /// Whether writes survive a crash without an fsync.
+    pub(crate) keeps_writes: bool,
     /// For each node.
     plights: Vec<Plight>,
     findings: Findings,
@@ -123,11 +125,12 @@ fn shoot(
     detail: Detail,
 ) -> Result<(Verdict, Film), Unsupported> {
     let patience = plan.timing.election_timeout_min;
+    let keeps_writes = plan.disk.crash_leaves == CrashLeaves::All;
     let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes)));
     let camera = Camera { recorder: Rc::clone(&recorder), last, detail };
     let settings = Settings { keep: Keep::All, ..*settings };
     let verdict = runner.watched(plan, &settings, Box::new(camera))?;
-    let film = Film { patience, ..recorder.take().developed(verdict.trace.clone()) };
+    let film = Film { patience, keeps_writes, ..recorder.take().developed(verdict.trace.clone()) };
     Ok((verdict, film))
 }
 

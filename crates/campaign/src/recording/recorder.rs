@@ -144,7 +144,7 @@ impl Recorder {
             reels,
             tape,
             timers,
-            snapshots, patience: 0,
+            snapshots, patience: 0, keeps_writes: false,
             plights,
             findings,
             mistakes,

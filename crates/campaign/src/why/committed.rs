@@ -3,9 +3,10 @@
 
 use crate::recording::Moment;
 use crate::recording::reel::Frame;
-use crate::why::format::{commas, entry, message, occasion, place as in_place};
+use crate::why::format::{commas, entry, members, message, occasion, place as in_place};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
+use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
 use whitewater_sim::trace::What;
@@ -74,7 +75,8 @@ impl Slice<'_> {
             acknowledged.iter().copied().filter(|one| one.index >= index).collect();
         let copies = enough.iter().fold(node.bit(), |set, one| set | one.by.bit());
         let newest = self.film.entry(node, commit, moment);
-        let older = newest.is_some_and(|newest| newest.term != term);
+        let older =
+            newest.is_some_and(|newest| newest.term != term) && !self.is_safe_anyway(node, moment, place);
         let what = entry(index, held);
         let members = self.members(node, moment, copies);
         let tally = self.tally("replicas", (node, moment), copies);
@@ -212,7 +214,7 @@ impl Slice<'_> {
             return self.parted_from(leader, by, at, (step, moment));
         }
         let landed = self.landed(by, sent);
-        if differs(ours, &film.reel(by).disk.whole(landed), index).is_some() {
+        if self.needs_fsync() && differs(ours, &film.reel(by).disk.whole(landed), index).is_some() {
             let event = film.tape().event(step).map_or(sent, |(place, _)| place);
             let text = (Topic::Log, self.premature_ack(event, one.index, leader));
             match self.goes_on_after_failure(by, sent) {
@@ -220,6 +222,20 @@ impl Slice<'_> {
                 false => self.accuse_at(sent, "figure 2", text),
             }
         }
+    }
+
+    /// Returns false if unsynced writes survive crashes and the checks found none missing.
+    fn needs_fsync(&self) -> bool {
+        let properties = [Property::PersistBeforeSend, Property::CommitDurability];
+        !self.film.keeps_writes || self.verdict.found().any(|finding| properties.contains(&finding.property))
+    }
+
+    /// An entry from an earlier term may be committed if every voter has it, or if it already is (§5.4.2).
+    fn is_safe_anyway(&self, node: NodeId, moment: Moment, place: usize) -> bool {
+        let Frame { commit_index: index, members: used, .. } = self.film.frame(node, moment);
+        let has = |voter| self.film.stored(voter, index, moment) == self.film.entry(node, index, moment);
+        members(used.voters | used.outgoing).all(has)
+            || self.all().any(|other| has(other) && self.highest_commit(other, place) >= index)
     }
 
     /// In one step, a node acknowledged an entry that differs from the leader's.
@@ -276,7 +292,7 @@ impl Slice<'_> {
     ) {
         let members = self.members(node, moment, copies);
         let needed = members.has_quorum(copies) && !members.has_quorum(copies & !node.bit());
-        if needed && self.film.stored(node, index, moment) != Some(held) {
+        if needed && self.needs_fsync() && self.film.stored(node, index, moment) != Some(held) {
             let text = (
                 Topic::Commit,
                 format!(

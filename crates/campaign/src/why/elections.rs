@@ -7,6 +7,7 @@ use crate::why::format::{end, entry as describe, list, members, occasion, whom};
 use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
+use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::trace::{Record, What};
 
@@ -271,7 +272,11 @@ impl Slice<'_> {
         if let Some((start, _)) = start.filter(|_| has_term && held.stored_vote.is_none()) {
             self.tell_of(114, start, "", (Topic::Start, self.starts(start) + " with no vote on disk"));
         }
-        if !self.goes_on_after_failure(voter, first) {
+        // A candidate may request votes before its own is durable, as long as it does not count that vote.
+        let led = self.film.reel(voter).first(0, |frame| frame.role == Role::Leader && frame.term == term);
+        let is_reported = !self.film.evidence(Property::OneVoteATerm).is_empty();
+        let mattered = candidate != voter || led.is_some() || is_reported;
+        if !self.goes_on_after_failure(voter, first) && mattered {
             let how = if has_term { "without persisting the vote" } else { "before persisting it" };
             let text =
                 (Topic::Vote, format!("{voter} votes for {} in term {term} {how}", whom(voter, candidate)));

@@ -5,7 +5,7 @@ use crate::recording::tape::left;
 use crate::why::format::{entries, place as in_place, whom};
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::finding::Finding;
-use whitewater_check::observe::Kind;
+use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::Statement;
 use whitewater_check::types::{Index, NodeId};
@@ -46,7 +46,11 @@ impl Slice<'_> {
         let ((kind, term, to), (stored, vote)) = sent.zip(disk)?;
         let grants =
             |(_, record): (usize, &Record)| left(record.what).is_some() && record.granted() == Some(true);
-        let does = if kind == Kind::RequestVote {
+        let is_elected =
+            self.film.tape().of_step(step).any(|(_, record)| record.what == What::Became(Role::Leader));
+        let does = if kind == Kind::RequestVote && is_elected {
+            format!("counts its own vote in term {term}")
+        } else if kind == Kind::RequestVote {
             format!("votes for itself in term {term}")
         } else if kind == Kind::RequestVoteReply && self.film.tape().of_step(step).any(grants) {
             format!("votes for {to} in term {term}")

@@ -11,6 +11,7 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("applies-retry-twice", 2),
     ("candidate-ignores-leader", 1),
     ("candidate-waits-for-ever", 41),
+    ("change-done-before-commit", 1),
     ("changes-before-its-first-commit", 1),
     ("changes-twice-at-once", 1),
     ("clears-vote-on-step-down", 51),
@@ -56,6 +57,7 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("ignores-higher-term-reply", 1),
     ("ignores-inherited-members", 3),
     ("ignores-write-errors", 148),
+    ("inherited-joint-stays", 7),
     ("install-drops-tail", 35),
     ("install-keeps-conflicting-tail", 16),
     ("installs-old-snapshot", 3),
@@ -63,12 +65,15 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("keeps-conflicting-tail", 1),
     ("keeps-truncated-members", 4),
     ("keeps-vote-in-three-bits", 3),
+    ("late-pre-vote-starts-election", 36),
     ("leader-backs-up-its-own-log", 1),
     ("leads-after-its-removal", 2),
     ("leads-on-in-its-term", 1),
     ("leads-without-a-majority", 1),
+    ("learners-confirm-reads", 1),
     ("lease-allows-for-one-clock", 6),
     ("lease-from-the-answer", 76),
+    ("lease-from-the-repeat", 186),
     ("lease-grows-with-drift", 1),
     ("lease-ignores-drift", 55),
     ("lease-outlives-transfer", 31),
@@ -106,6 +111,7 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("skips-previous-check", 1),
     ("skips-replay", 1),
     ("snapshot-covers-unapplied", 1),
+    ("snapshot-starts-over", 309),
     ("snapshot-without-members", 1),
     ("snapshot-without-sessions", 9),
     ("sync-covers-later-writes", 544),
@@ -134,8 +140,9 @@ pub(crate) const SLOW: [&str; 3] = ["redirects-to-itself", "resets-timer-on-any-
 /// from nobody or has not committed anything, a node is elected or counts without a majority of the members, a node votes
 /// against its leader, a leader changes the members twice at once, a node acknowledges what it does not hold, or votes for a
 /// log that ends before its own, or does not heed a higher term.
-pub(crate) const ELSEWHERE: [(&str, &str); 20] = [
+pub(crate) const ELSEWHERE: &[(&str, &str)] = &[
     ("confirms-alone", "§8"),
+    ("confirms-anybody", "§5.1"),
     ("counts-both-halves-together", "§5.2"),
     ("counts-learners", "§5.3"),
     ("counts-new-voters-only", "§5.2"),
@@ -157,14 +164,7 @@ pub(crate) const ELSEWHERE: [(&str, &str); 20] = [
     ("trusts-its-lease", "§8"),
 ];
 
-/// Bugs of which the story blames no step, because each step by itself is right. What is missing is a message, time, a part
-/// of a snapshot, the latest members, or an earlier one of several writes; or a node says that it follows a leader.
-pub(crate) const SILENT: [&str; 7] = [
-    "confirms-anybody",
-    "cuts-tail-apart",
-    "gives-up-on-followers",
-    "heartbeats-too-slow",
-    "snapshot-without-members",
-    "uses-members-when-applied",
-    "writes-entries-apart",
-];
+/// Bugs of which the story blames no step, because each step by itself is right. What is missing is a message, time,
+/// or an earlier one of several writes.
+pub(crate) const SILENT: [&str; 4] =
+    ["cuts-tail-apart", "gives-up-on-followers", "heartbeats-too-slow", "writes-entries-apart"];

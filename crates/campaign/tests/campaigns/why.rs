@@ -141,7 +141,7 @@ fn only_the_faults_that_mattered_are_listed() {
 fn every_bug_has_a_story_of_the_rule_that_it_breaks() {
     let names: Vec<&str> = SEEDS.iter().map(|(name, _)| *name).collect();
     assert_eq!(names, BUGS.iter().map(|bug| bug.name).collect::<Vec<_>>());
-    for (name, seed) in SEEDS.iter().filter(|(name, _)| !SLOW.contains(name)) {
+    let check = |(name, seed): &(&str, u64)| {
         let (verdict, story) = first(name, *seed);
         let told = text(&story).join("\n");
         let lines = story.lines.len();
@@ -161,7 +161,11 @@ fn every_bug_has_a_story_of_the_rule_that_it_breaks() {
             breaks(&story, elsewhere.unwrap_or(section)) || SILENT.contains(name),
             "{name}, {section}:\n{told}"
         );
-    }
+    };
+    // A change to the node can move many seeds, so all failures are reported in one run.
+    let bugs = SEEDS.iter().filter(|(name, _)| !SLOW.contains(name));
+    let failed: Vec<_> = bugs.filter(|bug| std::panic::catch_unwind(|| check(bug)).is_err()).collect();
+    assert!(failed.is_empty(), "{failed:?}");
 }
 
 /// In this run the node takes other entries up to there after it has removed it, so that it is another change of its log

@@ -36,7 +36,9 @@ class Extended(Raft):
         super().started()
 
     def request(self, command: str, read_only: bool) -> None:
-        if not read_only or self.leader in (None, self.id):
+        if self.role == "leader" and bug("clients-rejected"):
+            self.refuse(command, None)
+        elif not read_only or self.leader in (None, self.id):
             super().request(command, read_only)
         elif self.leader and not bug("read-not-forwarded"):
             self.send(self.leader, "ReadIndex", command=command)
@@ -112,6 +114,7 @@ CASES = {
     "pre-vote-denied": [],
     "quorum-unused": [],
     "vote-ignored": [],
+    "clients-rejected": [],
     "snapshot-ignored": LAGGING,
     "snapshot-rejected": LAGGING,
 }

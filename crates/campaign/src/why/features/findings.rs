@@ -32,9 +32,26 @@ impl Slice<'_> {
         let blame =
             pairs.find_map(|(one, other)| rules.iter().find_map(|rule| rule(self, place, one.says, other)));
         let Some((section, topic, text)) = blame else { return false };
-        if self.lines_of(event.step).all(|told| !told.line.broken) {
+        if self.foreign_chunk(evidence) {
+            self.tell_of(200, place, section, (topic, text));
+        } else if self.lines_of(event.step).all(|told| !told.line.broken) {
             self.accuse_at(place, section, (topic, text));
         }
+        true
+    }
+
+    /// Returns true, and blames the step, if a node added a chunk to a snapshot that it does not belong to. The
+    /// first chunk cannot be wrong, because it starts a snapshot.
+    fn foreign_chunk(&mut self, evidence: &[Evidence]) -> bool {
+        let Some(&Evidence { at, says: Statement::StoredChunk { number: number @ 2.., index } }) =
+            evidence.first()
+        else {
+            return false;
+        };
+        let Some((place, _)) = self.film.tape().event(at.step) else { return false };
+        let text =
+            format!("{} adds chunk {number} of the snapshot at index {index} to another snapshot", at.node);
+        self.accuse_at(place, "figure 13", text);
         true
     }
 

@@ -2,13 +2,14 @@
 //! never finish, and elections that never end. One occurrence proves nothing, so each rule needs several.
 
 use crate::recording::Moment;
+use crate::recording::reel::Frame;
 use crate::recording::tape::{is_granted, is_sent, receives, sends};
 use crate::why::format::{end, message, occasion};
 use crate::why::slice::{Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
-use whitewater_sim::decoded::Payload;
+use whitewater_sim::decoded::{Payload, TraceEvent};
 use whitewater_sim::trace::{DiskState, Record, What};
 
 /// How often an exchange must fail before a step is blamed.
@@ -20,8 +21,14 @@ const REQUESTS: [&str; 5] = ["AppendEntries", "InstallSnapshot", "Heartbeat", "R
 impl Slice<'_> {
     /// Tries each rule on each working node, until a step is blamed.
     pub(in crate::why) fn stuck_exchanges(&mut self, since: usize, last: Moment) {
-        let rules =
-            [Self::ignored_requests, Self::endless_snapshot, Self::unused_quorum, Self::denied_pre_votes];
+        let rules = [
+            Self::ignored_requests,
+            Self::endless_snapshot,
+            Self::unused_quorum,
+            Self::denied_pre_votes,
+            Self::forgotten_member,
+            Self::rejected_clients,
+        ];
         for rule in rules {
             for node in self.all() {
                 let works =
@@ -44,9 +51,6 @@ impl Slice<'_> {
                 let answered = REQUESTS.into_iter().find(|name| event.is_some_and(|it| receives(it, name)));
                 waiting
                     .retain(|(peer, name), _| *peer != record.peer || answered.is_some_and(|it| it != *name));
-            } else if record.what == What::Wrote {
-                // The reply may be waiting for the disk.
-                waiting.clear();
             }
         }
         for ((_, name), mut places) in waiting {
@@ -57,7 +61,9 @@ impl Slice<'_> {
                         >= self.film.frame(node, self.film.before(*place)).term
                 }
             });
-            if let Some(first) = self.repeated(&places).filter(|first| self.is_synced(node, *first)) {
+            // A reply may be waiting for the disk.
+            places.retain(|place| self.is_synced(node, *place));
+            if let Some(first) = self.repeated(&places) {
                 let request = self.record(first);
                 let text = format!(
                     "{node} replies neither to {}'s {} nor to later ones; it uses {}",
@@ -68,6 +74,53 @@ impl Slice<'_> {
                 return self.accuse_at(first, "figure 2", text);
             }
         }
+    }
+
+    /// A leader must replicate to every member of its configuration, including learners (thesis §4.2.1).
+    fn forgotten_member(&mut self, leader: NodeId, _since: usize) {
+        let (film, last) = (self.film, self.film.moments().len() - 1);
+        for peer in self.peers(leader, last) {
+            let includes =
+                |it: &Frame| it.up && it.role == Role::Leader && it.members.everybody() & peer.bit() != 0;
+            let Some(added) = film.reel(leader).since(last, includes) else { return };
+            let Some(added) = self.steps_of(leader).find(|moment| *moment >= added) else { return };
+            let own = self.records(film.noted(added), usize::MAX).filter(|(_, it)| it.node == leader);
+            let own: Vec<usize> = own.map(|(place, _)| place).collect();
+            let contacts = |place: &usize| is_sent(self.record(*place)) && self.record(*place).peer == peer;
+            if self.repeated(&own).is_some() && !own.iter().any(contacts) {
+                let used = self.sourced(leader, film.frame(leader, added).members, added);
+                let text = format!("{leader} leads with {used}, but sends {peer} nothing after this step");
+                return self.accuse(leader, added, "§6", (Topic::Configuration, text));
+            }
+        }
+    }
+
+    /// A leader may reject clients only for a while, such as during a transfer (thesis §3.10).
+    fn rejected_clients(&mut self, leader: NodeId, since: usize) {
+        let (film, last) = (self.film, self.film.moments().len() - 1);
+        let frame = film.frame(leader, last);
+        let is_idle = |it: &Frame| it.role == Role::Leader && it.commit_index == frame.last_index;
+        let Some(idle) = film.reel(leader).since(last, is_idle) else { return };
+        let own = |from, to| self.records(from, to).filter(move |(_, record)| record.node == leader);
+        let ended =
+            own(0, usize::MAX).rfind(|(_, it)| matches!(it.event(), TraceEvent::TransferEnded { .. }));
+        let from = since.max(film.noted(idle)).max(ended.map_or(0, |(place, _)| place));
+        let refusals: Vec<usize> =
+            own(from, usize::MAX).filter(|(_, it)| it.what == What::Refused).map(|(at, _)| at).collect();
+        let Some(first) = self.repeated(&refusals) else { return };
+        if let Some((place, record)) = ended {
+            self.tell_of(
+                210,
+                place,
+                "",
+                format!("{leader} reports the end of its transfer to {}", record.peer),
+            );
+        }
+        let text = format!(
+            "{leader} rejects {} client requests from here on, although it is leader",
+            refusals.len()
+        );
+        self.accuse_at(first, "§8", text);
     }
 
     fn is_synced(&self, node: NodeId, place: usize) -> bool {
