@@ -13,4 +13,5 @@ mod runs;
 mod scene;
 mod stories;
 mod thesis;
+mod variants;
 mod zoo;
