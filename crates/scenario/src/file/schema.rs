@@ -283,7 +283,7 @@ impl JsonSchema for Condition {
              candidates, followers, up, down, voters, learners, outsiders), `term > 5` (also commit, applied, \
              last; the max over live nodes), `n3.commit >= 10`, `n3.commit >= leader.commit - 5`, \
              `n3.role == leader` (also candidate, follower, voter, learner, outsider), `joint`, or \
-             `completed(ID)` and its synonym `answered(ID)`, optionally followed by `within 100ms`. \
+             `completed(ID)` and `answered(ID)` (a refusal counts), optionally followed by `within 100ms`. \
              Combine them with `and`, `or`, `not` and \
              parentheses. The name of a marker is true once that event has occurred: {}.",
             marker_names().join(", ")

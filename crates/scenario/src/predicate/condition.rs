@@ -17,10 +17,17 @@ pub(super) enum Expression {
     Comparison(Operand, Compare, Operand),
     Member { node: NodeId, role: MemberRole, negated: bool },
     Joint,
-    Completed { verb: &'static str, id: String, within: Option<Nanos> },
+    Completed { verb: Verb, id: String, within: Option<Nanos> },
     Not(Box<Self>),
     All(Vec<Self>),
     Any(Vec<Self>),
+}
+
+/// What is expected of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verb {
+    Completed,
+    Answered,
 }
 
 /// One side of a comparison.
@@ -155,8 +162,8 @@ impl Expression {
             }
             Self::Member { node, role, negated } => (MemberRole::of(*node, cluster) == *role) != *negated,
             Self::Joint => cluster.committed_configuration().is_joint(),
-            Self::Completed { id, within, .. } => {
-                cluster.completion_time(id).is_some_and(|took| within.is_none_or(|limit| took <= limit))
+            Self::Completed { verb, id, within } => {
+                verb.time(id, cluster).is_some_and(|took| within.is_none_or(|limit| took <= limit))
             }
             Self::Not(other) => !other.holds(cluster),
             Self::All(all) => all.iter().all(|one| one.holds(cluster)),
@@ -195,6 +202,15 @@ impl Expression {
             | Self::Member { .. }
             | Self::Joint
             | Self::Completed { .. } => {}
+        }
+    }
+}
+
+impl Verb {
+    pub(super) fn time(self, id: &str, cluster: &impl ClusterView) -> Option<Nanos> {
+        match self {
+            Self::Completed => cluster.completion_time(id),
+            Self::Answered => cluster.response_time(id),
         }
     }
 }

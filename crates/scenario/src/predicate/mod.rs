@@ -76,6 +76,11 @@ pub trait ClusterView {
         Membership::of_first(self.nodes() as u32)
     }
 
+    /// Like [`ClusterView::completion_time`], but a refusal or redirect of a client request counts too.
+    fn response_time(&self, id: &str) -> Option<Nanos> {
+        self.completion_time(id)
+    }
+
     /// How long the request of the timeline entry `id` took; `None` until it has completed.
     fn completion_time(&self, id: &str) -> Option<Nanos> {
         let _ = id;

@@ -5,7 +5,7 @@
 
 use crate::duration;
 use crate::predicate::Predicate;
-use crate::predicate::condition::{Condition, Expression, Operand, Quantity};
+use crate::predicate::condition::{Condition, Expression, Operand, Quantity, Verb};
 use crate::predicate::show::{COMPARES, FIELDS, GROUPS, MEMBER_GROUPS, MEMBER_ROLES, ROLES};
 use crate::syntax::lexer::{Kind, Lexer, Mistake, Token, looks_like_node, node_of_name};
 use crate::syntax::suggest::nearest;
@@ -141,8 +141,8 @@ impl Parser<'_> {
                         Ok(Expression::Basic(Predicate::Marker { index, name: self.markers[index] }))
                     }
                     (None, "joint") => Ok(Expression::Joint),
-                    (None, "completed") => self.completed("completed"),
-                    (None, "answered") => self.completed("answered"),
+                    (None, "completed") => self.completed(Verb::Completed),
+                    (None, "answered") => self.completed(Verb::Answered),
                     (None, _) => Err(self.unknown(token)),
                 }
             }
@@ -164,7 +164,7 @@ impl Parser<'_> {
             .meant(nearest(token.text, known))
     }
 
-    fn completed(&mut self, verb: &'static str) -> Result<Expression, Mistake> {
+    fn completed(&mut self, verb: Verb) -> Result<Expression, Mistake> {
         self.expect("(")?;
         let id = self.lexer.next();
         if id.kind != Kind::Word {

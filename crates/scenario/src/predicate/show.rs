@@ -3,7 +3,7 @@
 //! The parser uses the same tables, so it can read every predicate that is printed.
 
 use crate::duration::Shown;
-use crate::predicate::condition::{Condition, Expression, MemberRole, Operand, Quantity};
+use crate::predicate::condition::{Condition, Expression, MemberRole, Operand, Quantity, Verb};
 use crate::predicate::{ClusterView, Compare, Field, Group, Predicate};
 use crate::text::span;
 use std::fmt;
@@ -106,6 +106,15 @@ impl fmt::Display for Expression {
     }
 }
 
+impl fmt::Display for Verb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Completed => "completed",
+            Self::Answered => "answered",
+        })
+    }
+}
+
 impl fmt::Display for Operand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.offset {
@@ -162,8 +171,12 @@ impl Expression {
                 vec![format!("{node}.role is {}", word(&MEMBER_ROLES, &MemberRole::of(*node, cluster)))]
             }
             Self::Joint => vec![format!("`joint` is {}", cluster.committed_configuration().is_joint())],
-            Self::Completed { id, .. } => vec![match cluster.completion_time(id) {
+            Self::Completed { verb, id, .. } => vec![match verb.time(id, cluster) {
                 Some(took) => format!("`{id}` took {}", span(took)),
+                None if *verb == Verb::Answered => format!("`{id}` was not answered"),
+                None if cluster.response_time(id).is_some() => {
+                    format!("`{id}` did not complete: a node refused it")
+                }
                 None => format!("`{id}` did not complete"),
             }],
             Self::Not(_) | Self::All(_) | Self::Any(_) => Vec::new(),

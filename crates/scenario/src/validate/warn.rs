@@ -54,7 +54,8 @@ impl Checker<'_> {
 
     fn slow_heartbeat(&mut self, file: &File, root: &Path<'_>) {
         let (beat, patience) = (lowest(&file.heartbeat), highest(&file.election_timeout.0));
-        if beat >= patience {
+        // Shrinking slows heartbeats on purpose, and a capsule is not meant to be edited.
+        if beat >= patience && file.found.is_none() {
             let message = format!(
                 "the heartbeat interval ({}) is not below the min election timeout ({}), so followers can \
                  time out under a healthy leader; lower `heartbeat` or raise `election_timeout`",

@@ -387,7 +387,7 @@ fn every_committed_scenario_is_right_and_expects_something() {
         assert!(scenario.about().split_whitespace().count() >= 20, "{} tells too little", scenario.name());
         assert_eq!(scenario.warnings(), [], "{}", scenario.name());
         for seed in 0..50 {
-            assert!(!scenario.plan(seed).expect.is_empty(), "{}", scenario.name());
+            assert!(scenario.plan(seed).has_expectations(), "{}", scenario.name());
             resolves(&scenario, seed).unwrap_or_else(|wrong| panic!("{wrong}"));
         }
     }

@@ -243,7 +243,7 @@ const MEANING: &[Case] = &[
     ),
     ("leader elected", "leader electd", 15, 23, "expected `elected`", "`elected`"),
     ("leader elected", "n9.commit > 3", 15, 15, "there is no n9", ""),
-    ("leader elected", "count(leaders) > x", 15, 33, "expected a whole number, found `x`", ""),
+    ("leader elected", "count(leaders) > x", 15, 33, "`n1.commit`, found `x`", ""),
     ("leader elected", "trunk\\u0061ted", 15, 15, "expected a predicate", "`truncated`"),
     ("\"heal\"", "\"heal\", \"for\": \"1s\"", 15, 72, "is instantaneous", ""),
     ("\"every\": \"1s\"", "\"every\": \"1us\"", 17, 24, "between faults must be at least 1ms", ""),

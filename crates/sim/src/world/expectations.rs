@@ -92,7 +92,10 @@ impl<S: System> World<S> {
         })
     }
 
-    fn measure_condition(&self, expected: &Expected) -> Measured {
+    pub(crate) fn measure_condition(&self, expected: &Expected) -> Measured {
+        if let Some(measured) = self.probes.measured_before(expected.number) {
+            return measured.clone();
+        }
         let Expected { quantifier, condition, first_seen, .. } = expected;
         let seen = |at: &str| first_seen.map_or("never".to_owned(), |time| format!("{at} {}", span(time)));
         let (held, measured) = if *quantifier == Quantifier::Sometimes {

@@ -102,6 +102,11 @@ pub trait Scene {
     /// this is the entry that was there, provided that the checks have seen it.
     fn stored_entry(&self, node: NodeId, index: Index) -> Option<Entry>;
 
+    /// The bytes attached to the durable snapshot of a node. Empty if there are none.
+    fn snapshot_metadata(&self, _node: NodeId) -> &[u8] {
+        &[]
+    }
+
     /// The messages that are on their way or held, in the order in which they were sent on each link.
     fn flights(&self) -> Vec<Flight>;
 
@@ -284,6 +289,11 @@ impl<R: Replica> Scene for View<'_, R> {
             return self.environment.checks.entry_on_disk(node, index);
         }
         disk.log().get((index - covered) as usize - 1).copied()
+    }
+
+    fn snapshot_metadata(&self, node: NodeId) -> &[u8] {
+        let snapshot = self.environment.processes[node.slot()].disk.snapshot();
+        if snapshot.last_index == 0 { &[] } else { self.environment.states.attached(snapshot.state) }
     }
 
     fn flights(&self) -> Vec<Flight> {

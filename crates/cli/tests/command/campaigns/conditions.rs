@@ -45,6 +45,27 @@ fn a_request_completes_only_if_it_takes_effect() {
 }
 
 #[test]
+fn a_refusal_is_an_answer_and_silence_is_not() {
+    let timeline = r#"{ id: "refused", at: "200ms", do: { request: { node: "n2", client: 1, what: { get: 0 } } } },
+        { when: "answered(refused)", do: { crash: { node: "n2" } } },
+        { id: "lost", at: "205ms", do: { request: { node: "n2", client: 2, what: { get: 0 } } } }"#;
+    let expect = r#"expect: [{ finally: "completed(refused) or answered(lost)" }]"#;
+    let (_, said) = call(&["run", text(&scenario("conditions-refused", timeline, expect))]);
+    assert!(said.contains("a node refused it, `lost` was not answered"), "{said}");
+}
+
+#[test]
+fn replacing_disks_never_empties_a_quorum_of_an_old_configuration() {
+    let timeline = r#"{ at: "1ms", do: { crash: { node: "n2" } }, for: "500ms" },
+        { at: "100ms", do: { replace: { node: "n2", with: "n4" } } },
+        { at: "400ms", do: { partition: { groups: [["n2", "n3"]] } } },
+        { at: "410ms", do: { replace_disk: { node: "n3" } } }"#;
+    let expect = r#"expect: [{ never: "count(leaders) > 1" }]"#;
+    let (code, said) = call(&["run", text(&scenario("conditions-quorum", timeline, expect))]);
+    assert_eq!(code, Some(0), "{said}");
+}
+
+#[test]
 fn conditions_trigger_actions_and_survive_in_a_capsule() {
     let file = scenario(
         "conditions-capsule",
@@ -58,7 +79,7 @@ fn conditions_trigger_actions_and_survive_in_a_capsule() {
     let (code, said) = call(&["fuzz", text(&file), "--seeds", "1", "--report-dir", text(&reports)]);
     assert!(code == Some(3) && said.contains("`count(up) < count(voters)` never to be true"), "{said}");
     let capsule = fs::read_dir(reports.join("failures")).unwrap().next().unwrap().unwrap().path();
-    let script = "b n4.role == learner; b completed(jion); b term > 9; c; breaks; d 1; breaks";
+    let script = "b n4.role == learner; b completed(jion); b term > 9; c; breaks; delete 1; breaks";
     let (code, said) = call(&["replay", text(&capsule), "--exec", script]);
     assert!(code == Some(3) && said.starts_with("Reproduced"), "{said}");
     assert!(said.contains("no timeline entry has the ID `jion`"), "{said}");

@@ -17,8 +17,8 @@ pub(crate) struct Completions {
     entries: Vec<Tracked>,
     /// How many of them have run and not completed.
     pending: usize,
-    /// The commands of `request` actions.
-    commands: Vec<Command>,
+    /// The commands of `request` actions, each with whether its client has had any response.
+    commands: Vec<(Command, bool)>,
 }
 
 #[derive(Debug)]
@@ -27,6 +27,8 @@ struct Tracked {
     number: usize,
     id: String,
     state: State,
+    /// How long it took until each of its commands had a response, which may be a refusal.
+    response_time: Option<Nanos>,
 }
 
 #[derive(Debug)]
@@ -59,7 +61,12 @@ pub(crate) struct RequestCounts([(Kind, usize); 4]);
 impl Completions {
     pub(super) fn new(plan: &Plan) -> Self {
         let tracked = |(number, entry): (usize, &TimelineAct)| {
-            Some(Tracked { number, id: entry.id()?.to_owned(), state: State::NotRequested })
+            Some(Tracked {
+                number,
+                id: entry.id()?.to_owned(),
+                state: State::NotRequested,
+                response_time: None,
+            })
         };
         Self {
             entries: plan.actions().enumerate().filter_map(tracked).collect(),
@@ -76,8 +83,12 @@ impl Completions {
     /// Notes that a `request` action sends this command.
     pub(crate) fn sent(&mut self, command: Command) {
         if !self.entries.is_empty() {
-            self.commands.push(command);
+            self.commands.push((command, false));
         }
+    }
+
+    pub(super) fn response_time_of(&self, id: &str) -> Option<Nanos> {
+        self.entries.iter().find(|entry| entry.id == id)?.response_time.or_else(|| self.time_of(id))
     }
 
     pub(super) fn time_of(&self, id: &str) -> Option<Nanos> {
@@ -118,6 +129,33 @@ impl<S: System> World<S> {
         self.leader().is_some_and(|leader| [Target::Leader, Target::node(leader)].contains(to))
     }
 
+    /// Notes a response to `command`. Returns true if an entry now has responses to all of its commands.
+    #[cold]
+    pub(super) fn note_response(&mut self, command: Command) -> bool {
+        let Completions { entries, commands, .. } = &mut self.watch.completions;
+        commands.iter_mut().for_each(|(sent, has_response)| *has_response |= *sent == command);
+        let mut is_new = false;
+        for entry in entries.iter_mut().filter(|entry| entry.response_time.is_none()) {
+            if let State::Pending { kind: Kind::Command, requests, since } = &entry.state
+                && commands[requests.clone()].iter().all(|(_, has_response)| *has_response)
+            {
+                entry.response_time = Some(self.environment.now - since);
+                is_new = true;
+            }
+        }
+        if is_new {
+            self.wake_conditions();
+        }
+        is_new
+    }
+
+    fn wake_conditions(&mut self) {
+        // Recovery reads the news too, and an ID must not change the run.
+        if self.settle.is_none() {
+            self.environment.news |= Aspects::NUMBERS;
+        }
+    }
+
     /// Notes the entries whose requests have all completed. Returns true if there is a new one.
     #[cold]
     pub(super) fn poll_completions(&mut self) -> bool {
@@ -129,10 +167,7 @@ impl<S: System> World<S> {
             if requests.clone().all(|request| self.is_request_complete(*kind, request, took)) {
                 self.watch.completions.entries[place].state = State::Completed { took };
                 self.watch.completions.pending -= 1;
-                // Recovery reads the news too, and an ID must not change the run.
-                if self.settle.is_none() {
-                    self.environment.news |= Aspects::NUMBERS;
-                }
+                self.wake_conditions();
             }
         }
         self.watch.completions.pending < pending
@@ -146,7 +181,7 @@ impl<S: System> World<S> {
                 self.requests.transfers[request].completed
                     && took <= TRANSFER_TIMEOUTS * self.plan.timing.election_timeout_max
             }
-            Kind::Command => self.environment.clients.is_answered(self.watch.completions.commands[request]),
+            Kind::Command => self.environment.clients.is_answered(self.watch.completions.commands[request].0),
         }
     }
 }

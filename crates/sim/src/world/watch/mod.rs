@@ -12,7 +12,7 @@ use completions::Completions;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
-use whitewater_check::types::{Nanos, NodeId};
+use whitewater_check::types::{Command, Nanos, NodeId};
 
 /// What the expectations of a run have seen.
 #[derive(Debug)]
@@ -88,8 +88,8 @@ impl<S: System> World<S> {
 
     /// Must be called when a client has received a response, which is neither a step nor an action.
     #[inline]
-    pub(crate) fn watch_answer(&mut self) {
-        if self.watch.completions.any_pending() && self.poll_completions() {
+    pub(crate) fn watch_answer(&mut self, command: Command) {
+        if self.watch.completions.any_pending() && (self.note_response(command) | self.poll_completions()) {
             self.watch();
         }
     }
@@ -184,6 +184,10 @@ impl<R: Replica> ClusterView for View<'_, R> {
 
     fn committed_configuration(&self) -> Membership {
         self.committed
+    }
+
+    fn response_time(&self, id: &str) -> Option<Nanos> {
+        self.completions.response_time_of(id)
     }
 
     fn completion_time(&self, id: &str) -> Option<Nanos> {
