@@ -47,6 +47,7 @@ impl Slice<'_> {
 
     /// Reports how many times each node was a candidate.
     fn candidacies(&mut self, since: usize) {
+        let origin = origin(since);
         let became = |role: Role| move |record: &Record| record.what == What::Became(role);
         let elected = self.records(since, usize::MAX).any(|(_, record)| became(Role::Leader)(record));
         let last = self.film.moments().len().saturating_sub(1);
@@ -59,10 +60,8 @@ impl Slice<'_> {
                 Some((place, _)) => {
                     let vain = if elected { "" } else { "; still no leader" };
                     let nth = ordinal(times as u32);
-                    let text = (
-                        Topic::Vote,
-                        format!("{node} starts its {nth} election since the faults ended{vain}"),
-                    );
+                    let text =
+                        (Topic::Vote, format!("{node} starts its {nth} election since {origin}{vain}"));
                     self.tell_of(150, place, "§5.2", text);
                 }
                 None if self.told.iter().any(|told| told.line.broken && told.line.at.node == node) => {}
@@ -72,7 +71,7 @@ impl Slice<'_> {
                     && self.leaders(last).iter().all(|(_, of)| *of < self.film.frame(node, last).term) =>
                 {
                     let text = match self.is_voter(node) {
-                        true => format!("{node} has started no election since the faults ended"),
+                        true => format!("{node} has started no election since {origin}"),
                         false => self.non_voter(node, last),
                     };
                     self.tell(150, node, last, "§5.2", (Topic::End, text));
@@ -95,9 +94,8 @@ impl Slice<'_> {
             .collect();
         let last = self.records(since, usize::MAX).rfind(|(_, record)| asks(record));
         let Some((place, _)) = last else { return false };
-        let nth = ordinal(steps.len() as u32);
-        let text =
-            format!("{node} starts its {nth} pre-vote since the faults ended; none led to an election");
+        let (nth, origin) = (ordinal(steps.len() as u32), origin(since));
+        let text = format!("{node} starts its {nth} pre-vote since {origin}; none led to an election");
         self.tell_of(150, place, "thesis §9.6", text);
         true
     }
@@ -264,4 +262,9 @@ impl Slice<'_> {
             .take_while(|(_, earlier)| record.time - earlier.time <= film.patience());
         before.any(|(_, earlier)| heard(earlier)).then_some(Reason::Other)
     }
+}
+
+/// What happened at the position from which elections are counted. It is 0 if the run had no settle phase.
+fn origin(since: usize) -> &'static str {
+    if since == 0 { "the run began" } else { "the faults ended" }
 }

@@ -151,6 +151,7 @@ pub(crate) const ELSEWHERE: &[(&str, &str)] = &[
     ("hands-over-before-the-answer+trusts-the-heir", "§5.4.1"),
     ("hands-over-to-a-laggard+trusts-the-heir", "§5.4.1"),
     ("ignores-higher-term-reply", "§5.1"),
+    ("learners-confirm-reads", "§8"),
     ("leaves-joint-early", "thesis §4.1"),
     ("match-from-log-end", "§5.3"),
     ("next-index-sinks", "figure 2"),

@@ -51,7 +51,7 @@ pub(crate) fn told(scenario: &Scenario, bug: Option<&str>, seed: u64) -> (Verdic
 }
 
 /// The first run of a bug's campaign from its seed on that fails.
-fn first(bug: &str, seed: u64) -> (Verdict, Story) {
+pub(crate) fn first(bug: &str, seed: u64) -> (Verdict, Story) {
     let campaign = scenario(&format!("campaign/{}", find(bug).expect("it is planted").campaign()));
     let mut runs = (seed..seed + 50).map(|seed| told(&campaign, Some(bug), seed));
     runs.find(|(verdict, _)| verdict.outcome() != Outcome::Held)

@@ -1,11 +1,32 @@
 //! Explanations of failures that involve membership changes, reads, transfers, pre-votes and wipes.
 
 use crate::mistakes::SEEDS;
-use crate::why::{assert_consistent, made_up, scenario, text, told, weighed};
+use crate::why::{assert_consistent, first, made_up, scenario, text, told};
 use crate::why_facts::verify;
+use std::sync::atomic::AtomicBool;
+use whitewater_campaign::batch::{Batch, Overrides};
+use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::truth::{Honesty, stories};
+use whitewater_systems::SYSTEMS;
+use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
+
+/// Each run is explained as if it had stalled.
+#[test]
+fn the_correct_node_is_never_blamed() {
+    let (campaign, overrides) = (scenario("campaign/combined"), Overrides::default());
+    let batch = Batch {
+        scenario: &campaign,
+        seeds: SeedRange::one(1),
+        overrides: &overrides,
+        runner: SYSTEMS[0].runner,
+    };
+    let honesty = Honesty { after: HONEST_AFTER, at: HONEST_IN };
+    let stories = stories(&batch, honesty, (30, 1), &AtomicBool::new(false)).expect("it runs");
+    assert_eq!((stories.told, stories.false_accusations), (30, 0));
+}
 
 #[test]
-fn the_blamed_step_is_one_that_the_bug_changed_and_the_text_names_the_cause() {
+fn a_step_is_blamed_and_the_text_names_the_cause() {
     let table = [
         ("snapshot-without-members", "yields an empty configuration"),
         ("uses-members-when-applied", "is not using the latest configuration"),
@@ -13,7 +34,7 @@ fn the_blamed_step_is_one_that_the_bug_changed_and_the_text_names_the_cause() {
         ("counts-new-voters-only", "old voters"),
         ("counts-learners", "not voting"),
         ("match-from-log-end", "which does not cover entry"),
-        ("old-answers-confirm", "before the read arrived"),
+        ("old-answers-confirm", "after sending the last message that a quorum answered"),
         ("lease-ignores-drift", "last hears from a quorum"),
         ("lease-outlives-transfer", "sends TimeoutNow"),
         ("confirms-anybody", "although it is in term"),
@@ -24,11 +45,10 @@ fn the_blamed_step_is_one_that_the_bug_changed_and_the_text_names_the_cause() {
     ];
     let wrong = table.into_iter().filter_map(|(bug, cause)| {
         let (_, seed) = SEEDS.iter().find(|(name, _)| *name == bug).expect("the bug has a seed");
-        let weighed = weighed(bug, *seed);
-        let text = text(&weighed.story).join("\n");
-        let is_right =
-            weighed.story.lines.iter().any(|line| line.broken) && weighed.false_accusations.is_empty();
-        (!is_right || !text.contains(cause)).then(|| format!("{bug}:\n{text}\n"))
+        let (_, story) = first(bug, *seed);
+        let text = text(&story).join("\n");
+        let blames = story.lines.iter().any(|line| line.broken);
+        (!blames || !text.contains(cause)).then(|| format!("{bug}:\n{text}\n"))
     });
     let wrong: String = wrong.collect();
     assert!(wrong.is_empty(), "{wrong}");

@@ -71,7 +71,8 @@ impl Slice<'_> {
             (ChangedMembers { index, members, .. }, DisjointQuorums { previous, .. }) => {
                 let previous = self.sourced(node, previous, moment);
                 let text = format!(
-                    "{node} appends entry {index} ({members}) directly after {previous}; their quorums need not overlap"
+                    "{node} appends entry {index} ({members}) directly after {previous}; their quorums \
+                     need not overlap"
                 );
                 (Topic::Log, text)
             }

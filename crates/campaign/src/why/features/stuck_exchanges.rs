@@ -245,7 +245,13 @@ impl Slice<'_> {
         if next_index != index {
             let text =
                 format!("{leader} sends {node} {again}, abandoning its unfinished snapshot at index {index}");
-            return (!is_installed).then_some((sent, text));
+            // A leader may start over for a follower that does not respond.
+            let responds = self.records(tape.sender(first)?, sent).any(|(_, reply)| {
+                (reply.node, reply.peer) == (leader, node)
+                    && matches!(reply.what, What::Received(_))
+                    && tape.event(reply.cause).is_some_and(|(_, event)| receives(event, "InstallSnapshot"))
+            });
+            return (responds && !is_installed).then_some((sent, text));
         }
         let (arrival, reply) = self.records(first, sent).find(|(_, reply)| {
             (reply.node, reply.cause) == (leader, record.step) && matches!(reply.what, What::Received(_))
