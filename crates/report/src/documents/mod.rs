@@ -5,3 +5,4 @@ pub mod campaign_lines;
 pub(crate) mod histograms;
 pub mod restore;
 pub mod run;
+mod totals;

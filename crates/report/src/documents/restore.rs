@@ -6,7 +6,8 @@
 use crate::documents::campaign::{BoundJson, DocumentJson, EarlierJson, HungJson, MissedJson, ScenarioJson};
 use crate::documents::campaign_lines::{FORMAT, KindJson, VERSION};
 use crate::documents::histograms::HistogramJson;
-use crate::documents::run::{DifferenceJson, ExpectationJson, Failure, FoundJson, MeasuredJson, TotalsJson};
+use crate::documents::run::{DifferenceJson, ExpectationJson, Failure, FoundJson, MeasuredJson};
+use crate::documents::totals::TotalsJson;
 use crate::encoding::checksum::is_intact;
 use crate::encoding::exemptions::{CausesJson, ExemptionsJson};
 use crate::outcome::record::{Record, Shards};

@@ -4,6 +4,7 @@
 //! Seeds and digests are strings, because a seed may be too large for an exact JSON number. Only `env` depends on the
 //! machine, the clock or the number of threads.
 
+use crate::documents::totals::{SummaryJson, TotalsJson, tally, totals};
 use crate::encoding::big_numbers::{Digest, Exact};
 use crate::encoding::tagged::{Tagged, document, json_line};
 use crate::outcome::test_report::{Conclusion, TestReport};
@@ -16,10 +17,9 @@ use crate::subject::{Subject, Tested};
 use crate::timeline::text::lines;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use whitewater_campaign::summary::{Expectation, Standing, Summary, Totals};
+use whitewater_campaign::summary::{Expectation, Standing, Summary};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::{Class, Property};
-use whitewater_sim::family::Family;
 use whitewater_sim::verdict::{Measured, Settling, Verdict};
 
 /// The value of `format` in this JSON.
@@ -225,31 +225,6 @@ struct FactJson {
     text: String,
     step: u32,
     time_ns: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct SummaryJson {
-    scenarios: usize,
-    held: usize,
-    violated: usize,
-    unmet: usize,
-    nondeterministic: usize,
-    skipped: usize,
-    unfinished: usize,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct TotalsJson {
-    pub(crate) runs: u64,
-    pub(crate) steps: u64,
-    pub(crate) events: u64,
-    pub(crate) time_ns: u64,
-    pub(crate) faults: u64,
-    pub(crate) faults_by_kind: BTreeMap<String, u64>,
-    pub(crate) commits: u64,
-    pub(crate) stalled: u64,
-    pub(crate) impossible: u64,
-    pub(crate) markers: BTreeMap<String, u64>,
 }
 
 impl Document {
@@ -462,32 +437,6 @@ fn finding(finding: &Finding) -> FindingJson {
 fn measured(expected: &Measured) -> MeasuredJson {
     let Measured { what, measured, held, over_seeds } = expected.clone();
     MeasuredJson { what, measured, held, over_seeds }
-}
-
-fn tally(tally: Tally) -> SummaryJson {
-    let Tally { scenarios, held, violated, unmet, differing, skipped, unfinished } = tally;
-    SummaryJson { scenarios, held, violated, unmet, nondeterministic: differing, skipped, unfinished }
-}
-
-fn totals(totals: &Totals) -> TotalsJson {
-    let Totals { runs, steps, events, time, faults, families, commits, markers, stalled, impossible } =
-        *totals;
-    TotalsJson {
-        runs,
-        steps,
-        events,
-        time_ns: time,
-        faults,
-        faults_by_kind: Family::ALL
-            .into_iter()
-            .map(|family| family.name().to_owned())
-            .zip(families)
-            .collect(),
-        commits,
-        stalled,
-        impossible,
-        markers: markers.iter().map(|(marker, count)| (marker.name().to_owned(), count)).collect(),
-    }
 }
 
 fn standing(standing: Standing) -> &'static str {

@@ -1,0 +1,58 @@
+//! The counts of scenarios and runs in the JSON documents.
+
+use crate::sections::totals::Tally;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use whitewater_campaign::summary::Totals;
+use whitewater_sim::family::Family;
+
+#[derive(Debug, Serialize)]
+pub(super) struct SummaryJson {
+    scenarios: usize,
+    held: usize,
+    violated: usize,
+    unmet: usize,
+    nondeterministic: usize,
+    skipped: usize,
+    unfinished: usize,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TotalsJson {
+    pub(crate) runs: u64,
+    pub(crate) steps: u64,
+    pub(crate) events: u64,
+    pub(crate) time_ns: u64,
+    pub(crate) faults: u64,
+    pub(crate) faults_by_kind: BTreeMap<String, u64>,
+    pub(crate) commits: u64,
+    pub(crate) stalled: u64,
+    pub(crate) impossible: u64,
+    pub(crate) markers: BTreeMap<String, u64>,
+}
+
+pub(super) fn tally(tally: Tally) -> SummaryJson {
+    let Tally { scenarios, held, violated, unmet, differing, skipped, unfinished } = tally;
+    SummaryJson { scenarios, held, violated, unmet, nondeterministic: differing, skipped, unfinished }
+}
+
+pub(super) fn totals(totals: &Totals) -> TotalsJson {
+    let Totals { runs, steps, events, time, faults, families, commits, markers, stalled, impossible } =
+        *totals;
+    TotalsJson {
+        runs,
+        steps,
+        events,
+        time_ns: time,
+        faults,
+        faults_by_kind: Family::ALL
+            .into_iter()
+            .map(|family| family.name().to_owned())
+            .zip(families)
+            .collect(),
+        commits,
+        stalled,
+        impossible,
+        markers: markers.iter().map(|(marker, count)| (marker.name().to_owned(), count)).collect(),
+    }
+}
