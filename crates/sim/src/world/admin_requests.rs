@@ -12,6 +12,7 @@ use crate::world::World;
 use crate::world::faults::Sequel;
 use crate::world::faults::targets::draw_some;
 use crate::world::requests::{ChangeRequest, Replacement};
+use crate::world::scene::Scene;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
@@ -152,6 +153,17 @@ impl<S: System> World<S> {
             })
     }
 
+    /// Returns true if no message of `node` is in flight, and otherwise stops the node. A leader would credit
+    /// a late acknowledgement to the empty disk.
+    fn drain(&mut self, node: NodeId) -> bool {
+        let is_drained = self.view().flights().iter().all(|flight| flight.from != node);
+        if !is_drained && self.settle.is_none() && self.environment.processes[node.slot()].up {
+            self.tell(Act::Crash(Target::node(node)), None);
+            self.crash(node);
+        }
+        is_drained
+    }
+
     /// Gives a removed node an empty disk, and requests its former role.
     fn swap_disk(&mut self, position: usize) {
         let Replacement { node, rejoin, .. } = self.requests.replacements[position];
@@ -201,7 +213,7 @@ impl<S: System> World<S> {
         let is_done = match wish.replacement {
             Some(position) => {
                 let node = self.requests.replacements[position].node;
-                self.is_removed_everywhere(node) && !self.wipe_revives_old_quorum(node)
+                self.is_removed_everywhere(node) && !self.wipe_revives_old_quorum(node) && self.drain(node)
             }
             None => wish.is_done(self.environment.changed_to),
         };
