@@ -52,8 +52,8 @@ impl Pieces {
         }
     }
 
-    /// The snapshot to send to a follower. Once the follower responds, the leader finishes the snapshot that it
-    /// has begun, even if it has a newer one.
+    /// The snapshot to send to a follower. Once the follower responds, the leader finishes the snapshot
+    /// that it has begun, even if it has a newer one.
     pub(crate) fn next_for(&self, to: NodeId, match_index: Index, latest: Snapshot) -> Partial {
         let continues = |Receiver { node, sent, patience, .. }: &&Receiver| {
             *node == to && (sent.arrived > 0 || *patience > 0) && sent.snapshot.last_index > match_index

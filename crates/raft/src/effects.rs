@@ -114,9 +114,9 @@ pub trait Effects<C> {
         _ = (token, outcome);
     }
 
-    /// The outcome of [`Node::transfer`](crate::node::Node::transfer). `is_over` is true if this node has heard
-    /// from `to` as the new leader. Otherwise it has given up, and accepts requests again if it still leads
-    /// (thesis §3.10). The target of an abandoned transfer may yet be elected.
+    /// The outcome of [`Node::transfer`](crate::node::Node::transfer). `is_over` is true if this node has
+    /// heard from `to` as the new leader. Otherwise it has given up, and accepts requests again if it still
+    /// leads (thesis §3.10). The target of an abandoned transfer may yet be elected.
     fn transferred(&mut self, to: NodeId, is_over: bool) {
         _ = (to, is_over);
     }

@@ -51,16 +51,17 @@
 //!   follower needs entries that are gone, the leader sends the snapshot, and [`install`](rules::install) decides which
 //!   entries of the follower's log stay. `snapshot_chunks.rs` sends a large one in chunks, and
 //!   `catch_up.rs` postpones compaction until its receiver has caught up.
-//! - **§6, changes of the members.** `reconfigure.rs`: by joint consensus, or one voter at a time (thesis §4.1), with learners (thesis
-//!   §4.2.1). [`Members`] is a configuration; `rules/members.rs` has the decisions.
+//! - **§6, changes of the members.** `reconfigure.rs`: by joint consensus, or one voter at a time
+//!   (thesis §4.1), with learners (thesis §4.2.1). [`Members`] is a configuration;
+//!   `rules/members.rs` has the decisions.
 //! - **§8, clients.** [`Refused::NotLeader`] redirects a client. A leader's first entry is a no-op.
 //!   [`reply`](effects::Effects::reply) says that a command is done. Sessions belong to the state machine.
 //! - **thesis §10.2.1, writing in parallel.** A leader sends entries while its disk still writes them.
 //!   [`own_match_index`](rules::own_match_index) counts only those that are durable.
 //!
 //! - **thesis §9.6, PreVote.** `pre_vote.rs`: before an election, a node asks whether it could win.
-//! - **thesis §6.2 and §4.2.3, CheckQuorum.** `check_quorum.rs`: a leader that hears no majority steps down, and nodes that hear
-//!   a leader ignore candidates.
+//! - **thesis §6.2 and §4.2.3, CheckQuorum.** `check_quorum.rs`: a leader that hears no majority steps down,
+//!   and nodes that hear a leader ignore candidates.
 //! - **thesis §3.10, transfer.** `transfer.rs`: a leader hands over to a node that an administrator has named.
 //! - **thesis §6.4, reads without a log entry.** `reads.rs`: a majority confirms that the leader still leads. A lease
 //!   (§6.4.1) saves the question for a while.

@@ -381,7 +381,7 @@ impl<C: Clone> Node<C> {
     }
 
     /// §7: takes a snapshot if the log holds enough applied entries. All changes of this step were written before, so
-    /// the disk loses only entries that the snapshot covers. A leader waits for followers that are catching up.
+    /// the disk loses only entries that the snapshot covers. A leader waits for followers to catch up.
     #[inline(always)]
     fn make_room(&mut self, out: &mut impl Effects<C>) {
         if self.state.last_applied - self.state.log.snapshot().last_index >= self.snapshot_every

@@ -143,8 +143,8 @@ pub struct Rules<C> {
     pub lease_until: fn(&Lease) -> Time,
     /// Returns true if a leader may begin to change the members now.
     pub may_change: fn(&State<C>) -> bool,
-    /// Returns true if a learner with this progress may vote from now on. The second argument is the commit index,
-    /// or the goal of a round of catching up that the learner has just finished in time (thesis §4.2.1).
+    /// Returns true if a learner with this progress may vote from now on. The second argument is the commit
+    /// index, or the goal of a round of catching up that the learner has just finished in time (thesis §4.2.1).
     pub has_caught_up: fn(&Progress, Index) -> bool,
     /// Returns the sets of nodes each of which needs a quorum. The second one is empty if one is enough.
     pub electorates: fn(&Members) -> [NodeSet; 2],
