@@ -230,7 +230,8 @@ impl Slice<'_> {
         most.sort();
         let places: Vec<usize> = most.iter().map(|(place, _)| *place).collect();
         if self.repeated(&places).is_some() {
-            let (place, text) = most.swap_remove(0);
+            // A correct exchange may waste its first chunks, too.
+            let (place, text) = most.swap_remove(REPEATS - 1);
             self.accuse_at(place, "figure 13", text);
         }
     }
