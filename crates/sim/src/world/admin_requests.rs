@@ -61,7 +61,7 @@ impl<S: System> World<S> {
                     world.receive(node, Input::Snapshot);
                 }
             }),
-            _ => return None,
+            Order::Annotated(_) | _ => return None,
         }
         Some(Sequel::Nothing)
     }

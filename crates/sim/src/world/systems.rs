@@ -93,7 +93,7 @@ fn needs(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
             Order::Transfer(_) => Some(Ability::Transfer),
             Order::Members(_) | Order::ReplaceDisk => Some(Ability::Members),
             Order::Snapshot => Some(Ability::Snapshots),
-            _ => None,
+            Order::Annotated(_) | _ => None,
         }
     };
     let timeline = (1..)

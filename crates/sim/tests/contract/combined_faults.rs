@@ -12,13 +12,14 @@ use whitewater_sim::verdict::Verdict;
 fn with(fields: &str) -> Plan {
     let text =
         format!(r#"{{"version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "1s", {fields}}}"#);
-    let Plan { timeline, chaos, .. } = Scenario::parse("a.json", &text).unwrap().plan(1);
+    let Plan { timeline, chaos, .. } =
+        Scenario::parse("a.json", &text).expect("the scenario is valid").plan(1);
     Plan { timeline, chaos, ..plan(leads_and_sends, &[]) }
 }
 
 fn run(plan: Plan) -> Verdict {
     let settings = Settings { keep: Keep::All, max_events: 100_000, story: true, ..Settings::default() };
-    Simulation::<Probing>::new().run(plan, &settings).unwrap()
+    Simulation::<Probing>::new().run(plan, &settings).expect("the system supports it")
 }
 
 #[test]
