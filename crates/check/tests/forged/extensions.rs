@@ -18,7 +18,7 @@ fn step(bench: &mut Bench, n: u8, effects: impl FnOnce(&mut Checks, At)) {
 
 fn named(name: &str, granted: Option<bool>) -> MessageInfo {
     MessageInfo {
-        kind: Kind::Named(MessageName::new(name).expect("the configuration is valid")),
+        kind: Kind::Named(MessageName::new(name).expect("the name is valid")),
         term: 1,
         granted,
         ..MessageInfo::default()

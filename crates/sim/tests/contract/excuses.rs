@@ -250,7 +250,7 @@ fn a_wipe_does_not_excuse_an_unrelated_stall() {
 fn a_wipe_is_no_excuse_for_a_system_that_recovers_wiped_followers() {
     let wipe = [r#""wipe": { "node": "n3" }"#];
     is_excused(&[("abandons", 0b100)], &wipe, "a wipe erased the log of n3");
-    stalls(&[("abandons", 0b100), ("recover_wiped_followers", 1)], &wipe, "but n3 did not catch up,");
+    stalls(&[("abandons", 0b100), ("recover_wiped", 1)], &wipe, "but n3 did not catch up,");
 }
 
 #[test]

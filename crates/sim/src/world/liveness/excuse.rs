@@ -127,7 +127,7 @@ impl<S: System> World<S> {
                 )
             });
         };
-        if self.is_enabled(leader, "recover_wiped_followers") {
+        if self.is_enabled(leader, "recover_wiped") {
             return None;
         }
         // A leader's matchIndex never decreases (figure 2), but a later leader starts from 0.
