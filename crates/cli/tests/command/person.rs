@@ -43,12 +43,12 @@ fn a_planted_bug_is_found_and_its_last_line_repeats_it() {
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     let text = stdout(&output);
     let story = |text: &str| {
-        let lines = text.lines().skip_while(|line| !line.starts_with("  Seed "));
+        let lines = text[text.rfind("  Seed ").unwrap()..].lines();
         let steps =
             lines.take_while(|line| !line.starts_with("  Also") && !line.starts_with("  whitewater "));
         steps.map(str::to_owned).collect::<Vec<_>>()
     };
-    let replay = text.lines().find_map(|line| line.strip_prefix("  whitewater ")).unwrap();
+    let replay = text.lines().rev().find_map(|line| line.strip_prefix("  whitewater ")).unwrap();
     let again = whitewater(&replay.split_whitespace().collect::<Vec<_>>());
     assert_eq!(again.status.code(), Some(1));
     assert_eq!(story(&stdout(&again)), story(&text));
