@@ -22,6 +22,7 @@ use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::Outcome;
 
 const CAMPAIGNS: [&str; 5] = ["combined", "small", "snapshots", "membership", "production"];
+const PERMANENT_FAULTS: [&str; 2] = ["campaign/lost-node.json", "campaign/lost-links.json"];
 
 /// Variants that occur together, modelled on etcd, hashicorp/raft and openraft.
 const COMBINATIONS: [&[Variant]; 3] = [
@@ -63,6 +64,10 @@ fn plan(campaign: &Scenario, seed: u64, variants: &[Variant]) -> Plan {
     plan
 }
 
+fn extra_seeds() -> u64 {
+    std::env::var("VARIANT_SEEDS").map_or(0, |text| text.parse().expect("VARIANT_SEEDS is a number"))
+}
+
 /// Runs a plan, and describes its failure if it has one.
 fn failure(plan: Plan, variants: &[Variant]) -> Option<String> {
     let verdict =
@@ -76,8 +81,7 @@ fn failure(plan: Plan, variants: &[Variant]) -> Option<String> {
 
 #[test]
 fn correct_variants_deviate_and_pass_the_campaigns() {
-    let seeds: u64 =
-        std::env::var("VARIANT_SEEDS").map_or(0, |text| text.parse().expect("VARIANT_SEEDS is a number"));
+    let seeds = extra_seeds();
     let campaigns = CAMPAIGNS.map(|name| load(&format!("campaign/{name}.json")));
     let mut failures = vec![];
     for (number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
@@ -96,6 +100,29 @@ fn correct_variants_deviate_and_pass_the_campaigns() {
         failures.extend(idle().map(|variant| format!("{variant:?} never deviated")));
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+fn correct_variants_recover_despite_permanent_faults() {
+    let mut failures = vec![];
+    for campaign in PERMANENT_FAULTS.map(load) {
+        for (number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
+            let seeds = (0..extra_seeds() + 3).map(|seed| number * 1_000_000 + seed);
+            failures.extend(seeds.filter_map(|seed| failure(plan(&campaign, seed, variants), variants)));
+        }
+    }
+    assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
+}
+
+/// Only a fault that is still active excuses a stall, and a campaign that is always excused tests nothing.
+#[test]
+fn permanent_faults_leave_a_quorum_in_many_runs_but_not_all() {
+    for name in PERMANENT_FAULTS {
+        let campaign = load(name);
+        let run = |seed| Simulation::<Options>::new().run(plan(&campaign, seed, &[]), &Settings::default());
+        let excused = (1..=60).filter(|&seed| run(seed).expect("it is supported").excuse().is_some()).count();
+        assert!((1..40).contains(&excused), "{name}: {excused}");
+    }
 }
 
 #[test]
