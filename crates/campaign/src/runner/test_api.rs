@@ -108,7 +108,8 @@ impl<'a> Trial<'a> {
         let how = How { settings: Settings::default(), twice: true, tells_why: false, threads };
         let summary = run(&[batch], &how, &AtomicBool::new(false), &mut |_| ()).swap_remove(0);
         // A passing test prints nothing, so it could not show skipped seeds.
-        let passed = summary.standing() == Standing::Held && summary.refused.is_none();
+        let passed =
+            summary.judged_strictly(batch.scenario).standing() == Standing::Held && summary.refused.is_none();
         assert!(passed, "{}", self.story(&batch, &summary));
         summary
     }
@@ -138,7 +139,7 @@ impl<'a> Trial<'a> {
         if let Some(why) = &summary.refused {
             say(&mut story, format_args!("  {} seeds were skipped: {why}", summary.skipped_of(batch.seeds)));
         }
-        for what in summary.never_met() {
+        for what in summary.judged_strictly(batch.scenario).never_met() {
             say(&mut story, format_args!("  no run met `{what}`"));
         }
         let failure =

@@ -83,7 +83,7 @@ pub fn result_with_logs(
         // A failure shows its own drawn values.
         let only = summary.only.iter().filter(|_| summary.violation.is_none() && summary.missed.is_none());
         only.for_each(|verdict| _ = page.append(drawn_as("     drawn values: ", verdict)));
-        page.append(expected(summary));
+        page.append(expected(subject, summary));
     }
     page
 }
@@ -99,13 +99,14 @@ fn trace(subject: &Subject, verdict: &Verdict, shown: Shown, logs: LogSource<'_>
 }
 
 /// The expectations with their results, the properties that could not be observed or are waived, and the digest.
-fn expected(summary: &Summary) -> Page {
+fn expected(subject: &Subject, summary: &Summary) -> Page {
     let mut page = Page::new();
     let mut line = |text: String| _ = page.plain(format!("     {text}")).end_line();
     let bounds: BTreeMap<usize, Measured> = summary.bounded().collect();
     match &summary.only {
         Some(verdict) => verdict.expected.iter().enumerate().for_each(|(place, expected)| {
-            let alone = !expected.over_seeds || bounds.contains_key(&place);
+            let alone =
+                !expected.over_seeds || bounds.contains_key(&place) || subject.scenario.judges_single_run();
             let remark = if alone { "" } else { " (needs more seeds)" };
             line(format!("expect {}: {}{remark}", Measured::title_of(&expected.what), expected.measured));
         }),

@@ -7,6 +7,7 @@ use crate::file::draw::{Draw, Drawing};
 use crate::file::target::Aim;
 use crate::model::plan;
 use crate::syntax::path::Path;
+use crate::syntax::suggest::distance;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
@@ -64,6 +65,35 @@ impl Timed {
 /// A kind of message: one of the paper's, or the name that the system gives its message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MessageKind(observe::Kind);
+
+/// The message types of the paper and of common extensions.
+const COMMON_KINDS: &[&str] = &[
+    "request_vote",
+    "request_vote_reply",
+    "append_entries",
+    "append_entries_reply",
+    "install_snapshot",
+    "Heartbeat",
+    "HeartbeatReply",
+    "MatchCheck",
+    "MatchLost",
+    "PieceReply",
+    "PreVote",
+    "PreVoteReply",
+    "ReadIndex",
+    "ReadIndexReply",
+    "TimeoutNow",
+];
+
+impl MessageKind {
+    /// The name and the common type that it resembles, if it differs only in case or by one character.
+    pub(crate) fn likely_typo(self) -> Option<(String, &'static str)> {
+        let observe::Kind::Named(name) = self.0 else { return None };
+        let name = name.text();
+        let meant = COMMON_KINDS.iter().find(|known| distance(name, &known.replace('_', "")) <= 1)?;
+        (!COMMON_KINDS.contains(&name)).then(|| (name.to_owned(), *meant))
+    }
+}
 
 impl<'de> Deserialize<'de> for MessageKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

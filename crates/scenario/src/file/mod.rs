@@ -116,7 +116,8 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) expect: Vec<Expect>,
     /// How many runs it takes for a missed `sometimes` or `measured` to fail the scenario. With fewer, it is
-    /// reported as not checked. Ignored for a fixed seed. Default: 20 with `chaos`, otherwise 1.
+    /// reported as not checked. Ignored for a fixed seed. Default: 20 with `chaos`; otherwise 2 for
+    /// `sometimes` and 1 for `measured`.
     #[schemars(extend("minimum" = 1, "maximum" = 1_000_000))]
     pub(crate) min_runs: Option<u64>,
     /// Properties that are not checked in this scenario.

@@ -76,7 +76,12 @@ pub trait ClusterView {
         Membership::of_first(self.nodes() as u32)
     }
 
-    /// Like [`ClusterView::completion_time`], but a refusal or redirect of a client request counts too.
+    /// Why the request of the timeline entry `id` has not completed, if that is known.
+    fn obstacle(&self, _id: &str) -> Option<String> {
+        None
+    }
+
+    /// Like [`ClusterView::completion_time`], but a refusal, redirect or abort counts too.
     fn response_time(&self, id: &str) -> Option<Nanos> {
         self.completion_time(id)
     }

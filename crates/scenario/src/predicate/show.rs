@@ -171,13 +171,14 @@ impl Expression {
                 vec![format!("{node}.role is {}", word(&MEMBER_ROLES, &MemberRole::of(*node, cluster)))]
             }
             Self::Joint => vec![format!("`joint` is {}", cluster.committed_configuration().is_joint())],
-            Self::Completed { verb, id, .. } => vec![match verb.time(id, cluster) {
-                Some(took) => format!("`{id}` took {}", span(took)),
-                None if *verb == Verb::Answered => format!("`{id}` was not answered"),
-                None if cluster.response_time(id).is_some() => {
+            Self::Completed { verb, id, .. } => vec![match (verb.time(id, cluster), cluster.obstacle(id)) {
+                (Some(took), _) => format!("`{id}` took {}", span(took)),
+                (None, Some(why)) => format!("`{id}` did not complete: {why}"),
+                (None, None) if *verb == Verb::Answered => format!("`{id}` was not answered"),
+                (None, None) if cluster.response_time(id).is_some() => {
                     format!("`{id}` did not complete: a node refused it")
                 }
-                None => format!("`{id}` did not complete"),
+                (None, None) => format!("`{id}` did not complete"),
             }],
             Self::Not(_) | Self::All(_) | Self::Any(_) => Vec::new(),
         }

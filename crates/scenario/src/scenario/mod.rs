@@ -153,6 +153,12 @@ impl Scenario {
         self.file.min_runs.unwrap_or(if self.file.chaos.is_empty() { 1 } else { MIN_RUNS_WITH_CHAOS })
     }
 
+    /// Whether a single run can fail a `sometimes`. That takes an explicit `min_runs` of 1.
+    #[must_use]
+    pub fn judges_single_run(&self) -> bool {
+        self.file.min_runs == Some(1)
+    }
+
     /// The line on which the n-th entry of the timeline begins. Both are counted from 1. `None` for an entry that comes
     /// from a setting.
     #[must_use]

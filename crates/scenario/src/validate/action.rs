@@ -59,6 +59,7 @@ impl Act {
             | Self::FillDisk(_)
             | Self::Damage(_)
             | Self::ReplaceDisk(_)
+            | Self::SwapDisk(_)
             | Self::Release => {}
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::file::File;
 use crate::file::action::Act;
+use crate::file::message::MessageKind;
 use crate::model::plan::Target;
 use crate::syntax::path::Path;
 use crate::validate::Checker;
@@ -29,7 +30,30 @@ impl Checker<'_> {
         }
     }
 
+    /// Systems name their own messages, so an unknown name is not an error.
+    fn misspelt_kind(&mut self, act: &Act, path: &Path<'_>) {
+        let kind =
+            if let Act::Drop(pick) | Act::Hold(pick) | Act::Deliver(pick) | Act::DeliverCopy(pick) = act {
+                pick.kind
+            } else if let Act::Delay(timed) | Act::Duplicate(timed) = act {
+                timed.kind
+            } else if let Act::Straggle(straggle) = act {
+                straggle.filter().kind
+            } else {
+                None
+            };
+        // The names in a capsule were recorded from the system.
+        if let Some((name, meant)) = kind.and_then(MessageKind::likely_typo)
+            && self.scenario.found.is_none()
+        {
+            let message =
+                format!("`{name}` matches only messages with exactly that name; did you mean `{meant}`?");
+            self.wrong(&path.field(act.name()).field("kind"), message);
+        }
+    }
+
     fn aim(&mut self, act: &Act, path: &Path<'_>) {
+        self.misspelt_kind(act, path);
         let Some(target) = act.target() else { return };
         let path = path.field(act.name());
         if let Act::Transfer(transfer) = act

@@ -4,6 +4,8 @@
 //! Several changes may be pending at once.
 
 use crate::chance::Key;
+use crate::family::Family;
+use crate::node::disk::Condition;
 use crate::node::process::Input;
 use crate::plan::{Act, Change, Order, Target};
 use crate::replica::System;
@@ -11,7 +13,7 @@ use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::faults::Sequel;
 use crate::world::faults::targets::draw_some;
-use crate::world::requests::{ChangeRequest, Replacement};
+use crate::world::requests::{ChangeRequest, Replacement, Stage};
 use crate::world::scene::Scene;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -55,6 +57,11 @@ impl<S: System> World<S> {
                 self.each(nodes, |world, node| world.send_change(node, number));
             }
             Order::ReplaceDisk => self.replace_disks(nodes)?,
+            Order::SwapDisk => self.each(nodes, |world, node| {
+                if world.wipe_obstacle(node).is_none() {
+                    world.install_disk(node);
+                }
+            }),
             Order::Snapshot => self.each(nodes, |world, node| {
                 if world.environment.processes[node.slot()].up {
                     world.tell(Act::Administer(Target::node(node), Order::Snapshot), None);
@@ -74,13 +81,15 @@ impl<S: System> World<S> {
             let heir = draw_some(heirs & !node.bit(), 1, luck.subkey(u64::from(node.0)));
             if heir != 0 && world.environment.processes[node.slot()].up {
                 let target = NodeId(heir.trailing_zeros() as u8);
-                world.requests.add_transfer(target);
+                world.note_admin_responses();
+                world.requests.add_transfer(node, target, world.environment.now);
                 if let Some(term) = world.term_led_by(node)
                     && heir & world.live() & world.roster.committed.members().voters != 0
                 {
                     world.requests.unfinished_transfer = Some((target, term));
                 }
                 world.ask_for_transfer(node, target);
+                world.note_admin_responses();
             }
         });
         (heirs != 0).then_some(())
@@ -100,16 +109,49 @@ impl<S: System> World<S> {
     fn add_change(&mut self, change: Change, is_retried: bool) -> u32 {
         let committed = self.roster.committed.members();
         let completed = change.of(committed) == committed;
-        self.requests.changes.push(ChangeRequest { change, is_retried, term: None, completed });
+        self.requests.changes.push(ChangeRequest {
+            change,
+            is_retried,
+            term: None,
+            completed,
+            awaited: 0,
+            refused: false,
+        });
         self.requests.changes.len() as u32 - 1
     }
 
     fn send_change(&mut self, node: NodeId, number: u32) {
+        self.note_admin_responses();
+        self.requests.await_response(node, number as usize);
         let term = self.term_led_by(node);
         let request = &mut self.requests.changes[number as usize];
         request.term = term.or(request.term);
         let change = request.change;
         self.ask_for_change(node, change);
+        self.note_admin_responses();
+    }
+
+    /// Attributes new refusals and aborts to the node of the last step. Called around each request, and after
+    /// every step while a request with an ID is pending.
+    pub(crate) fn note_admin_responses(&mut self) {
+        self.requests.responded(self.acting, self.environment.tally.orders, self.environment.now);
+    }
+
+    /// Why an admin action could not run just now. `None` for other actions.
+    pub(crate) fn admin_obstacle(&self, act: &Act, luck: Key) -> Option<&'static str> {
+        let Act::Administer(asked, order) = act else { return None };
+        Some(match self.pick(*asked, luck) {
+            None => "no node could take the request",
+            Some(_) if !self.can_be_asked_for(act) => "no node matched the role that it names",
+            Some(nodes) if *order == Order::ReplaceDisk && self.includes_sole_voter(nodes) => {
+                "the node was once the only voter and could elect itself with an empty disk; use `replace`"
+            }
+            Some(_) => "it would leave the cluster without voters",
+        })
+    }
+
+    fn includes_sole_voter(&self, nodes: u64) -> bool {
+        nodes_of(nodes).any(|node| self.roster.committed.was_sole_voter(node))
     }
 
     /// Requests a change from the leader, now or as soon as there is one.
@@ -123,8 +165,7 @@ impl<S: System> World<S> {
     /// former role. Returns `None` if no voter would remain, or an empty node could elect itself.
     fn replace_disks(&mut self, nodes: u64) -> Option<()> {
         let members = self.members();
-        let was_sole_voter = |node| self.roster.committed.was_sole_voter(node);
-        if members.voters & !nodes == 0 || nodes_of(nodes).any(was_sole_voter) {
+        if members.voters & !nodes == 0 || self.includes_sole_voter(nodes) {
             return None;
         }
         for node in nodes_of(nodes) {
@@ -135,43 +176,66 @@ impl<S: System> World<S> {
                 _ => Change::Add(target),
             };
             let position = self.requests.replacements.len();
-            self.requests.replacements.push(Replacement { node, rejoin, is_wiped: false, completed: false });
+            self.requests.replacements.push(Replacement {
+                node,
+                rejoin,
+                stage: Stage::Removing,
+                completed: false,
+            });
             self.pursue(Change::Remove(target), Some(position))?;
         }
         Some(())
     }
 
-    /// Returns true if every member has applied the removal of `node`, and none has a later configuration
-    /// that includes it. Until then, a member could count the node's vote in an old quorum.
-    fn is_removed_everywhere(&self, node: NodeId) -> bool {
+    /// What makes it unsafe to wipe `node` now, if anything does.
+    fn wipe_obstacle(&self, node: NodeId) -> Option<Stage> {
         let committed = &self.roster.committed;
-        let excludes = |members: Membership| members.everybody() & node.bit() == 0;
-        excludes(committed.members())
-            && nodes_of(committed.members().everybody()).all(|member| {
-                self.environment.looks[member.slot()].last_applied >= committed.members_index()
-                    && excludes(self.membership_at(member))
-            })
+        let includes = |members: Membership| members.everybody() & node.bit() != 0;
+        let lags = |member: &NodeId| {
+            self.environment.looks[member.slot()].last_applied < committed.members_index()
+                || includes(self.membership_at(*member))
+        };
+        if includes(committed.members()) {
+            Some(Stage::Removing)
+        } else if let Some(member) = nodes_of(committed.members().everybody()).find(lags) {
+            Some(Stage::AwaitingMember(member))
+        } else if self.wipe_revives_old_quorum(node) {
+            Some(Stage::AwaitingOldQuorum)
+        } else {
+            self.view().flights().iter().any(|flight| flight.from == node).then_some(Stage::Draining)
+        }
     }
 
-    /// Returns true if no message of `node` is in flight, and otherwise stops the node. A leader would credit
-    /// a late acknowledgement to the empty disk.
-    fn drain(&mut self, node: NodeId) -> bool {
-        let is_drained = self.view().flights().iter().all(|flight| flight.from != node);
-        if !is_drained && self.settle.is_none() && self.environment.processes[node.slot()].up {
+    /// Updates the stage of a replacement. Returns true if the disk can be swapped now.
+    fn prepare_swap(&mut self, position: usize) -> bool {
+        let node = self.requests.replacements[position].node;
+        let Some(stage) = self.wipe_obstacle(node) else { return true };
+        self.requests.replacements[position].stage = stage;
+        if stage == Stage::Draining && self.environment.processes[node.slot()].up {
             self.tell(Act::Crash(Target::node(node)), None);
             self.crash(node);
         }
-        is_drained
+        false
     }
 
-    /// Gives a removed node an empty disk, and requests its former role.
+    /// Restarts a node with an empty, working disk. It is recorded as a guarded action, so that shrinking
+    /// cannot turn it into the wipe of a member, which breaks a correct Raft too.
+    fn install_disk(&mut self, node: NodeId) {
+        self.tell(Act::Administer(Target::node(node), Order::SwapDisk), None);
+        self.wipe(node);
+        self.environment.processes[node.slot()].disk.damaged = false;
+        self.set_condition(node, Condition::Works);
+        self.unstall(node);
+        self.environment.tally.faults += 1;
+        self.environment.tally.families[Family::Wipe as usize] += 1;
+        self.restart(node.bit());
+    }
+
+    /// Gives a removed node a new disk, and requests its former role.
     fn swap_disk(&mut self, position: usize) {
         let Replacement { node, rejoin, .. } = self.requests.replacements[position];
-        self.tell(Act::Wipe(Target::node(node)), None);
-        self.wipe(node);
-        self.tell(Act::Restart(Target::node(node)), None);
-        self.restart(node.bit());
-        self.requests.replacements[position].is_wiped = true;
+        self.install_disk(node);
+        self.requests.replacements[position].stage = Stage::Rejoining;
         self.requests.committed(self.roster.committed.members());
         if !self.requests.replacements[position].completed {
             self.pursue(rejoin, None);
@@ -211,10 +275,7 @@ impl<S: System> World<S> {
         let Some(place) = self.roster.wishes.iter().position(|wish| wish.number == number) else { return };
         let wish = self.roster.wishes[place];
         let is_done = match wish.replacement {
-            Some(position) => {
-                let node = self.requests.replacements[position].node;
-                self.is_removed_everywhere(node) && !self.wipe_revives_old_quorum(node) && self.drain(node)
-            }
+            Some(position) => self.settle.is_none() && self.prepare_swap(position),
             None => wish.is_done(self.environment.changed_to),
         };
         if is_done || self.settle.is_some() {

@@ -1,13 +1,18 @@
 //! The outcome of each admin request of a scenario, judged by elections and the committed log rather than
-//! by what nodes report.
+//! by what nodes report. Only refusals and aborts are taken from nodes.
 
 use crate::plan::Change;
+use crate::record::admin_requests::Orders;
 use whitewater_check::membership::Membership;
-use whitewater_check::types::{NodeId, Term};
+use whitewater_check::types::{Nanos, NodeId, Term};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Transfer {
+    asked: NodeId,
     to: NodeId,
+    since: Nanos,
+    pub refused: bool,
+    pub aborted: bool,
     /// Whether the target was the next node to become leader.
     pub completed: bool,
 }
@@ -19,6 +24,10 @@ pub(crate) struct ChangeRequest {
     pub is_retried: bool,
     /// The term of the last leader that received it.
     pub term: Option<Term>,
+    /// The nodes that received the first attempt and have not refused it.
+    pub awaited: u64,
+    /// Whether all of them have.
+    pub refused: bool,
     /// Whether a committed configuration that is not joint has included the change.
     pub completed: bool,
 }
@@ -29,9 +38,37 @@ pub(crate) struct Replacement {
     pub node: NodeId,
     /// The change that restores the node's role.
     pub rejoin: Change,
-    pub is_wiped: bool,
+    pub stage: Stage,
     /// Whether the node has its role again, with a new disk.
     pub completed: bool,
+}
+
+/// What a replacement is waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Removing,
+    /// This member could still count the node's vote in an old quorum.
+    AwaitingMember(NodeId),
+    AwaitingOldQuorum,
+    /// A leader would credit a late acknowledgement to the empty disk.
+    Draining,
+    Rejoining,
+}
+
+impl Replacement {
+    /// Where an incomplete replacement stopped.
+    pub(crate) fn obstacle(&self) -> String {
+        let node = self.node;
+        let waits = |why: &str| format!("{node} was removed but not wiped, because {why}");
+        let stage = match self.stage {
+            Stage::Removing => format!("{node} was being removed and was not wiped yet"),
+            Stage::AwaitingMember(member) => waits(&format!("{member} had not applied the removal")),
+            Stage::AwaitingOldQuorum => waits("it and lagging nodes were a quorum of an old configuration"),
+            Stage::Draining => waits("its messages were still in flight"),
+            Stage::Rejoining => format!("{node} had a new disk but had not rejoined"),
+        };
+        format!("at the end of `run_for`, {stage}")
+    }
 }
 
 /// The requests in the order of their actions. Retries and probes add none.
@@ -47,11 +84,43 @@ pub(crate) struct Requests {
     /// The target and term of the last transfer from a leader to a live voter, unless it has completed.
     pub unfinished_transfer: Option<(NodeId, Term)>,
     pub are_changes_probed: bool,
+    /// The responses that have been attributed to requests.
+    attributed: Orders,
 }
 
 impl Requests {
-    pub(crate) fn add_transfer(&mut self, to: NodeId) {
-        self.transfers.push(Transfer { to, completed: false });
+    pub(crate) fn add_transfer(&mut self, asked: NodeId, to: NodeId, since: Nanos) {
+        self.transfers.push(Transfer { asked, to, since, refused: false, aborted: false, completed: false });
+    }
+
+    /// Notes that a change is sent to `node`. A refused retry does not count: the change may be running.
+    pub(crate) fn await_response(&mut self, node: NodeId, number: usize) {
+        let request = &mut self.changes[number];
+        if request.is_retried && request.term.is_some() {
+            self.changes.iter_mut().for_each(|one| one.awaited &= !node.bit());
+        } else {
+            request.awaited |= node.bit();
+            request.refused = false;
+        }
+    }
+
+    /// Attributes the new responses in `counts` to requests that `node` received, refusals to the latest.
+    pub(crate) fn responded(&mut self, node: NodeId, counts: Orders, now: Nanos) {
+        let before = std::mem::replace(&mut self.attributed, counts);
+        let is_open = |one: &&mut Transfer| one.asked == node && !one.refused;
+        let refusals = counts.transfers.refused.saturating_sub(before.transfers.refused) as usize;
+        self.transfers.iter_mut().rev().filter(is_open).take(refusals).for_each(|one| one.refused = true);
+        if counts.transfers.gave_up > before.transfers.gave_up {
+            // A new request may abort the one before it.
+            self.transfers.iter_mut().filter(is_open).for_each(|one| one.aborted |= one.since < now);
+        }
+        let refusals = counts.changes.refused.saturating_sub(before.changes.refused) as usize;
+        for request in
+            self.changes.iter_mut().rev().filter(|one| one.awaited & node.bit() != 0).take(refusals)
+        {
+            request.awaited &= !node.bit();
+            request.refused = request.awaited == 0;
+        }
     }
 
     /// Notes that `node` has become leader.
@@ -77,7 +146,7 @@ impl Requests {
         }
         self.completed_changes +=
             self.changes[self.completed_changes..].iter().take_while(|one| one.completed).count();
-        for replacement in self.replacements.iter_mut().filter(|one| one.is_wiped) {
+        for replacement in self.replacements.iter_mut().filter(|one| one.stage == Stage::Rejoining) {
             replacement.completed |= replacement.rejoin.of(members) == members;
         }
     }

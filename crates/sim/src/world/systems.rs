@@ -91,7 +91,7 @@ fn needs(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
         let Act::Administer(_, order) = act.bare() else { return None };
         match order {
             Order::Transfer(_) => Some(Ability::Transfer),
-            Order::Members(_) | Order::ReplaceDisk => Some(Ability::Members),
+            Order::Members(_) | Order::ReplaceDisk | Order::SwapDisk => Some(Ability::Members),
             Order::Snapshot => Some(Ability::Snapshots),
             Order::Annotated(_) | _ => None,
         }

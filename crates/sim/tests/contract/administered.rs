@@ -160,7 +160,7 @@ fn a_transfer_waits_until_a_node_fits() {
     let never = transfer(N1, Target::Candidate);
     let (verdict, transfers, _) = run(with(&[(50, never)]));
     assert_eq!(transfers, Outcomes::default());
-    let undone = verdict.expected.iter().find(|one| one.measured.contains("no node could take the request"));
+    let undone = verdict.expected.iter().find(|one| one.measured.contains("no node matched the role"));
     assert!(undone.is_some_and(|one| !one.held), "{:?}", verdict.expected);
     let crashed = transfer(N1, Target::Crashed);
     let (_, _, told) = run(with(&[(50, crashed), (70, Act::Crash(N3))]));

@@ -9,7 +9,7 @@ use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 use whitewater_sim::administered::Administered;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
+use whitewater_sim::plan::{Act, Order, SystemConfig};
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::scenario::Scenario;
@@ -191,7 +191,7 @@ fn run(quirk: &str, timeline: &[&str], fields: &str) -> Verdict {
     let mut plan =
         Scenario::parse("probes.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1);
     plan.system.bug = Some(quirk.to_owned());
-    let settings = Settings { checks: false, keep: Keep::All, ..Settings::default() };
+    let settings = Settings { checks: false, keep: Keep::All, story: true, ..Settings::default() };
     Simulation::<Backups>::new().run(plan, &settings).expect("the plan is supported")
 }
 
@@ -284,6 +284,9 @@ fn a_starved_follower_fails_and_a_slow_one_passes() {
 #[test]
 fn a_node_with_a_replaced_disk_returns_in_its_former_role() {
     let replace = r#"{ "at": "1s", "do": { "replace_disk": { "node": "n2" } } }"#;
+    let recorded = passes("", &[replace]).story.expect("actions are recorded").acts;
+    assert!(recorded.iter().any(|one| matches!(one.act, Act::Administer(_, Order::SwapDisk))));
+    assert!(!recorded.iter().any(|one| matches!(one.act, Act::Wipe(_))), "shrinking must keep the guards");
     assert_eq!(changes(&passes("", &[replace])), [(0b01, 0), (0b11, 0)]);
     assert_eq!(changes(&passes("", &[DEMOTE, replace])), [(0b01, 0b10), (0b01, 0), (0b01, 0b10)]);
 }

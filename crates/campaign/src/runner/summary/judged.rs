@@ -12,24 +12,39 @@ use whitewater_sim::verdict::Measured;
 pub struct Judged<'a> {
     summary: &'a Summary,
     has_enough_runs: bool,
+    judges_single_run: bool,
 }
 
 impl Summary {
     /// The result as commands report it: with too few runs, a statistical expectation cannot fail.
     #[must_use]
     pub fn judged(&self, scenario: &Scenario) -> Judged<'_> {
-        Judged::new(self, scenario.min_runs())
+        Judged { judges_single_run: scenario.judges_single_run(), ..Judged::new(self, scenario.min_runs()) }
+    }
+
+    /// The result for a caller that cannot show notes: too few runs excuse no miss.
+    pub(crate) fn judged_strictly(&self, scenario: &Scenario) -> Judged<'_> {
+        Judged { has_enough_runs: true, ..self.judged(scenario) }
     }
 }
 
 impl<'a> Judged<'a> {
     pub(super) fn new(summary: &'a Summary, min_runs: u64) -> Self {
-        Self { summary, has_enough_runs: summary.totals.runs >= min_runs }
+        Self { summary, has_enough_runs: summary.totals.runs >= min_runs, judges_single_run: false }
     }
 
-    /// Those of [`Summary::never_met`] that fail the scenario.
+    /// The `sometimes` expectations that fail the scenario.
     pub fn never_met(self) -> impl Iterator<Item = &'a str> {
-        self.summary.never_met().filter(move |_| self.has_enough_runs)
+        self.summary.not_yet_met().filter(move |_| self.judges_sometimes() && self.has_enough_runs)
+    }
+
+    /// The unmet `sometimes` expectations that are not judged: runs are missing, or there was only one.
+    pub fn unjudged(self) -> impl Iterator<Item = &'a str> {
+        self.summary.not_yet_met().filter(move |_| !self.judges_sometimes())
+    }
+
+    fn judges_sometimes(self) -> bool {
+        self.summary.is_complete() && (self.summary.wanted > 1 || self.judges_single_run)
     }
 
     /// Those of [`Summary::bounded`] that are met, or fail the scenario.

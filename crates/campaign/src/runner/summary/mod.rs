@@ -320,10 +320,15 @@ impl Summary {
     /// done, and never for a single seed.
     pub fn never_met(&self) -> impl Iterator<Item = &str> {
         let judged = self.is_complete() && self.wanted > 1;
+        self.not_yet_met().filter(move |_| judged)
+    }
+
+    /// The `sometimes` expectations that no run has met so far.
+    fn not_yet_met(&self) -> impl Iterator<Item = &str> {
         let never = |place: &usize, fared: &Expectation| {
             fared.over_seeds && fared.met == 0 && !self.bounds.contains_key(place)
         };
-        let all = self.expectations.iter().filter(move |((place, _), fared)| judged && never(place, fared));
+        let all = self.expectations.iter().filter(move |((place, _), fared)| never(place, fared));
         all.map(|((_, what), _)| what.as_str())
     }
 

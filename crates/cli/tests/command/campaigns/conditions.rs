@@ -54,6 +54,85 @@ fn a_refusal_is_an_answer_and_silence_is_not() {
     assert!(said.contains("a node refused it, `lost` was not answered"), "{said}");
 }
 
+/// Runs two actions, of which the second has the ID `it`.
+fn run_pair(test: &str, first: &str, second: &str, finally: &str) -> (Option<i32>, String) {
+    let timeline =
+        format!(r#"{{ at: "200ms", do: {{ {first} }} }}, {{ id: "it", at: "300ms", do: {{ {second} }} }}"#);
+    call(&[
+        "run",
+        "-v",
+        text(&scenario(test, &timeline, &format!(r#"expect: [{{ finally: "{finally}" }}]"#))),
+    ])
+}
+
+#[test]
+fn an_incomplete_admin_request_reports_why() {
+    let (crash, replace) = (r#"crash: { node: "n2" }"#, r#"replace_disk: { node: "n3" }"#);
+    for (first, second, why) in [
+        (crash, r#"add: { node: "n4", ask: "n3" }"#, "a node refused it"),
+        (crash, r#"transfer: { to: "n4" }"#, "a node refused it"),
+        (crash, r#"transfer: { to: "n2" }"#, "the leader aborted it"),
+        (crash, r#"remove: { node: ["n1", "n2", "n3"] }"#, "without voters"),
+        (crash, replace, "n3 was being removed"),
+    ] {
+        let (code, said) = run_pair("conditions-why", first, second, "completed(it)");
+        assert!(code == Some(3) && said.contains(why), "{second}: {said}");
+    }
+}
+
+#[test]
+fn a_refused_transfer_does_not_complete_when_its_target_wins_an_election() {
+    let timeline = r#"{ id: "it", at: "200ms", do: { transfer: { node: "n3", to: "n2" } } },
+        { when: "answered(it)", do: { crash: { node: "n1" } } },
+        { at: "205ms", do: { drop: { kind: "request_vote", from: "n3" } } }"#;
+    let expect = r#"expect: [{ finally: "answered(it) and not completed(it)" }]"#;
+    let (code, said) = call(&["run", text(&scenario("conditions-transfer", timeline, expect))]);
+    assert_eq!(code, Some(0), "{said}");
+}
+
+#[test]
+fn a_new_disk_has_none_of_the_old_faults() {
+    for fault in ["fail_disk", "fill_disk", "stall_disk", "damage"] {
+        let timeline = format!(
+            r#"{{ at: "200ms", do: {{ {fault}: {{ node: "n3" }} }} }},
+            {{ id: "it", at: "300ms", do: {{ replace_disk: {{ node: "n3" }} }} }}"#
+        );
+        let expect = r#"min_runs: 1, expect: [{ sometimes: "completed(it) and n3.commit >= n1.commit" }]"#;
+        let (code, said) = call(&["run", "-v", text(&scenario("conditions-disk", &timeline, expect))]);
+        assert!(code == Some(0) && said.contains("wipe 1"), "{fault}: {said}");
+    }
+}
+
+#[test]
+fn a_recorded_disk_swap_never_wipes_a_member() {
+    for (removed, wipes) in [("n3", true), ("n2", false)] {
+        let timeline = format!(
+            r#"{{ at: "200ms", do: {{ remove: {{ node: "{removed}" }} }} }},
+            {{ at: "1s", do: {{ swap_disk: {{ node: "n3" }} }} }}"#
+        );
+        let (code, said) = call(&["run", "-v", text(&scenario("conditions-swap", &timeline, ""))]);
+        assert_eq!((code, said.contains("wipe 1")), (Some(0), wipes), "{said}");
+    }
+}
+
+#[test]
+fn a_single_run_fails_a_sometimes_only_on_request() {
+    let file = scenario("conditions-single", "", r#"expect: [{ sometimes: "joint" }]"#);
+    let (code, said) = call(&["run", text(&file)]);
+    assert!(code == Some(0) && said.contains("min_runs=1): `sometimes joint`"), "{said}");
+    assert_eq!(call(&["run", text(&file), "--set", "min_runs=1"]).0, Some(3));
+}
+
+#[test]
+fn a_misspelt_message_kind_gets_a_warning() {
+    for (kind, warns) in [("Prevote", true), ("ApendEntries", true), ("PreVote", false), ("Gossip", false)] {
+        let timeline = format!(r#"{{ at: "1s", do: {{ straggle: {{ kind: "{kind}" }} }}, for: "1ms" }}"#);
+        let output = whitewater(&["run", text(&scenario("conditions-kind", &timeline, ""))]);
+        assert!(output.status.success(), "{kind}");
+        assert_eq!(String::from_utf8_lossy(&output.stderr).contains("did you mean"), warns, "{kind}");
+    }
+}
+
 #[test]
 fn replacing_disks_never_empties_a_quorum_of_an_old_configuration() {
     let timeline = r#"{ at: "1ms", do: { crash: { node: "n2" } }, for: "500ms" },

@@ -184,23 +184,41 @@ impl TestReport {
             notes.push("nothing was tested: this shard has no seeds".to_owned());
         }
         notes.extend(self.regressions.iter().flat_map(Regressions::notes));
-        let when = if self.scope == Shard::WHOLE { "more seeds, all finished" } else { "`merge`" };
-        notes.extend(unless_zero(self.total(unjudged), |n| {
-            format!("{} over all seeds not checked (needs {when})", counted(n, "expectation"))
-        }));
+        notes.extend(self.unjudged_note());
         let saved = self.record.earlier.iter().filter(|one| matches!(one.fate, Fate::Refused(_)));
         notes.extend(unless_zero(saved.count() as u64, |n| {
             format!("skipped {}", counted(n, "saved failure"))
         }));
         notes
     }
-}
 
-/// The number of expectations over all seeds that these runs neither meet nor miss.
-fn unjudged(summary: &Summary) -> u64 {
-    let pooled = summary.expectations.iter().filter(|((place, _), _)| !summary.bounds.contains_key(place));
-    let unseen = pooled.filter(|(_, counts)| counts.over_seeds && counts.met == 0).count();
-    (unseen - summary.never_met().count() + summary.bounds.len() - summary.bounded().count()) as u64
+    /// Names the expectations over all seeds that these runs neither meet nor miss.
+    fn unjudged_note(&self) -> Option<String> {
+        const MAX_NAMED: usize = 3;
+        let (mut names, mut is_unfinished) = (Vec::new(), false);
+        for (subject, summary) in self.record.results() {
+            let bounds = summary
+                .expectations
+                .keys()
+                .filter(|(place, _)| !summary.is_complete() && summary.bounds.contains_key(place));
+            for what in
+                summary.judged(&subject.scenario).unjudged().chain(bounds.map(|(_, what)| what.as_str()))
+            {
+                names.push(format!("`{what}` in {}", subject.name));
+                is_unfinished |= !summary.is_complete();
+            }
+        }
+        let reason = match (self.scope == Shard::WHOLE, is_unfinished) {
+            (false, _) => "needs `merge`",
+            (true, true) => "some runs did not finish",
+            (true, false) => "needs more seeds, or --set min_runs=1",
+        };
+        let named = names[..names.len().min(MAX_NAMED)].join(", ");
+        let more = if names.len() > MAX_NAMED { ", ..." } else { "" };
+        unless_zero(names.len() as u64, |n| {
+            format!("{} over all seeds not checked ({reason}): {named}{more}", counted(n, "expectation"))
+        })
+    }
 }
 
 impl RunCounts {

@@ -173,6 +173,10 @@ acts! {
     /// the removal, and add it again. Requires the system option `members`.
     "replace_disk" => ReplaceDisk(At),
         r#"{ "at": "1s", "do": { "replace_disk": { "node": "n3" } } }"#;
+    /// The middle step of `replace_disk`, as capsules record it: restart a removed node with a new disk.
+    /// Has no effect where `replace_disk` would still wait. Requires the system option `members`.
+    "swap_disk" => SwapDisk(At),
+        r#"{ "at": "1s", "do": { "swap_disk": { "node": "n3" } } }"#;
     /// Change the configuration to exactly these voters and learners. Requires the system option `members`.
     "members" => Members(Members),
         r#"{ "at": "1s", "do": { "members": { "voters": ["n1", "n2"], "learners": "n3" } } }"#;
@@ -252,6 +256,7 @@ impl Act {
                 plan::Act::Administer(transfer.asked(), plan::Order::Transfer(transfer.heir()))
             }
             Self::Snapshot(at) => plan::Act::Administer(at.node.0, plan::Order::Snapshot),
+            Self::SwapDisk(at) => plan::Act::Administer(at.node.0, plan::Order::SwapDisk),
             Self::ReplaceDisk(at) => plan::Act::Administer(at.node.0, plan::Order::ReplaceDisk),
             Self::Add(add) => add.wanted().act(),
             Self::Remove(remove) => remove.wanted().act(),
@@ -302,6 +307,7 @@ pub(crate) fn written(act: &plan::Act) -> Json {
         plan::Act::Nothing => Json::text("nothing"),
         plan::Act::Administer(_, plan::Order::Annotated(_)) => written(act.bare()),
         plan::Act::Administer(whom, plan::Order::ReplaceDisk) => aimed("replace_disk", *whom, []),
+        plan::Act::Administer(whom, plan::Order::SwapDisk) => aimed("swap_disk", *whom, []),
         plan::Act::Administer(whom, plan::Order::Transfer(to)) => {
             aimed("transfer", *whom, [("to", target(*to))])
         }

@@ -91,6 +91,8 @@ pub enum Order {
     Snapshot,
     /// Replace the disk of the node: remove it from the cluster, wipe it, and add it again.
     ReplaceDisk,
+    /// Restart a removed node with a new disk, if that is safe now: the middle step of `ReplaceDisk`.
+    SwapDisk,
     /// Do another action, which has its own target, under an ID or a general condition.
     Annotated(Box<Annotated>),
 }
@@ -436,6 +438,9 @@ impl Act {
                 format!("ask {} to {}", whom(target), change.describe())
             }
             Self::Administer(target, Order::Snapshot) => format!("ask {} to take a snapshot", whom(target)),
+            Self::Administer(target, Order::SwapDisk) => {
+                format!("give {} a new disk if it is safely removed", whom(target))
+            }
             Self::Administer(target, Order::ReplaceDisk) => format!("replace the disk of {}", whom(target)),
             Self::Administer(_, Order::Annotated(annotated)) => annotated.act.describe(found),
             Self::Traffic(traffic) => traffic.describe(found),
@@ -446,11 +451,13 @@ impl Act {
 /// Describes a request from a client to a node.
 fn wish(client: u32, ask: Ask, whom: &str) -> String {
     match ask {
-        Ask::Get(key) => format!("send client {client}'s read of key {key} to {whom}"),
-        Ask::Put(key) => format!("send client {client}'s write of key {key} to {whom}"),
-        Ask::Append(key) => format!("send client {client}'s append on key {key} to {whom}"),
-        Ask::CompareAndSet(key) => format!("send client {client}'s compare-and-set on key {key} to {whom}"),
-        Ask::Again => format!("resend client {client}'s last request to {whom}"),
+        Ask::Get(key) => format!("send scripted client {client}'s read of key {key} to {whom}"),
+        Ask::Put(key) => format!("send scripted client {client}'s write of key {key} to {whom}"),
+        Ask::Append(key) => format!("send scripted client {client}'s append on key {key} to {whom}"),
+        Ask::CompareAndSet(key) => {
+            format!("send scripted client {client}'s compare-and-set on key {key} to {whom}")
+        }
+        Ask::Again => format!("resend scripted client {client}'s last request to {whom}"),
     }
 }
 

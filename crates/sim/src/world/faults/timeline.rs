@@ -35,6 +35,8 @@ pub(crate) struct Timeline {
     progress: Vec<Progress>,
     /// The condition that each action waits for.
     triggers: Vec<Option<Condition>>,
+    /// Why each admin action could not run when it was last tried.
+    obstacles: Vec<Option<&'static str>>,
     /// How many acts wait for something that any step may change.
     restless: usize,
     /// How to undo the acts that stay in force when the cluster settles.
@@ -47,7 +49,8 @@ impl Timeline {
         let key = keys.key(Purpose::Timeline, 0);
         let triggers: Vec<_> = plan.actions().map(crate::plan::TimelineAct::trigger).collect();
         let progress = vec![Progress::Ahead; triggers.len()];
-        let mut timeline = Self { key, progress, triggers, restless: 0, standing: Vec::new() };
+        let obstacles = vec![None; triggers.len()];
+        let mut timeline = Self { key, progress, triggers, obstacles, restless: 0, standing: Vec::new() };
         for (number, entry) in plan.actions().enumerate() {
             if number == 0 || matches!(entry.due, Due::Whenever(..)) {
                 timeline.arm(number);
@@ -81,10 +84,9 @@ impl Timeline {
         let is_next = place == 0 || self.progress[place - 1] == Progress::Done;
         let predicate = self.triggers[place].as_ref().map(Condition::to_string).unwrap_or_default();
         match (&plan.timeline[place].due, self.progress[place]) {
-            (_, Progress::Waiting) if matches!(plan.timeline[place].act, Act::Administer(..)) => {
-                "no node could take the request, or there was nothing to change".to_owned()
+            (_, Progress::Waiting) => {
+                self.obstacles[place].unwrap_or("no node or message matched its target").to_owned()
             }
-            (_, Progress::Waiting) => "no node or message matched its target".to_owned(),
             (Due::When(..) | Due::Whenever(..), Progress::Armed) => {
                 format!("it was still waiting for `{predicate}` at the end of `run_for`")
             }
@@ -131,6 +133,7 @@ impl<S: System> World<S> {
         let requests = self.request_counts();
         let Some(sequel) = self.perform(&act.act, act.lasts, luck) else {
             self.environment.news = Aspects::ALL;
+            self.timeline.obstacles[number] = self.admin_obstacle(&act.act, luck);
             return self.timeline.set(number, Progress::Waiting);
         };
         self.track_completion(number, requests);

@@ -4,6 +4,7 @@ use crate::plan::{Act, Order, Plan, Target, TimelineAct};
 use crate::predicate::Aspects;
 use crate::replica::System;
 use crate::world::World;
+use crate::world::requests::Requests;
 use std::ops::Range;
 use whitewater_check::types::{Command, Nanos};
 
@@ -27,7 +28,7 @@ struct Tracked {
     number: usize,
     id: String,
     state: State,
-    /// How long it took until each of its commands had a response, which may be a refusal.
+    /// How long it took until each of its requests had a response, which may be a refusal.
     response_time: Option<Nanos>,
 }
 
@@ -89,6 +90,19 @@ impl Completions {
 
     pub(super) fn response_time_of(&self, id: &str) -> Option<Nanos> {
         self.entries.iter().find(|entry| entry.id == id)?.response_time.or_else(|| self.time_of(id))
+    }
+
+    pub(super) fn obstacle_of(&self, id: &str, all: &Requests) -> Option<String> {
+        let entry = self.entries.iter().find(|entry| entry.id == id)?;
+        let State::Pending { kind, requests, .. } = &entry.state else { return None };
+        requests.clone().find_map(|request| match kind {
+            Kind::Replacement => {
+                let replacement = &all.replacements[request];
+                (!replacement.completed).then(|| replacement.obstacle())
+            }
+            Kind::Transfer => all.transfers[request].aborted.then(|| "the leader aborted it".to_owned()),
+            Kind::Change | Kind::Command => None,
+        })
     }
 
     pub(super) fn time_of(&self, id: &str) -> Option<Nanos> {
@@ -159,18 +173,37 @@ impl<S: System> World<S> {
     /// Notes the entries whose requests have all completed. Returns true if there is a new one.
     #[cold]
     pub(super) fn poll_completions(&mut self) -> bool {
+        self.note_admin_responses();
         let pending = self.watch.completions.pending;
         for place in 0..self.watch.completions.entries.len() {
-            let state = &self.watch.completions.entries[place].state;
+            let Tracked { state, response_time, .. } = &self.watch.completions.entries[place];
             let State::Pending { kind, requests, since } = state else { continue };
             let took = self.environment.now - since;
             if requests.clone().all(|request| self.is_request_complete(*kind, request, took)) {
                 self.watch.completions.entries[place].state = State::Completed { took };
                 self.watch.completions.pending -= 1;
                 self.wake_conditions();
+            } else if response_time.is_none()
+                && requests.clone().all(|request| {
+                    self.is_declined(*kind, request) || self.is_request_complete(*kind, request, took)
+                })
+            {
+                self.watch.completions.entries[place].response_time = Some(took);
+                self.wake_conditions();
             }
         }
         self.watch.completions.pending < pending
+    }
+
+    /// Returns true for an admin request that was refused or aborted.
+    fn is_declined(&self, kind: Kind, request: usize) -> bool {
+        match kind {
+            Kind::Change => self.requests.changes[request].refused,
+            Kind::Transfer => {
+                self.requests.transfers[request].refused || self.requests.transfers[request].aborted
+            }
+            Kind::Replacement | Kind::Command => false,
+        }
     }
 
     fn is_request_complete(&self, kind: Kind, request: usize, took: Nanos) -> bool {
@@ -179,6 +212,7 @@ impl<S: System> World<S> {
             Kind::Change => self.requests.changes[request].completed,
             Kind::Transfer => {
                 self.requests.transfers[request].completed
+                    && !self.requests.transfers[request].refused
                     && took <= TRANSFER_TIMEOUTS * self.plan.timing.election_timeout_max
             }
             Kind::Command => self.environment.clients.is_answered(self.watch.completions.commands[request].0),

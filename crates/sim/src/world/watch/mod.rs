@@ -8,6 +8,7 @@ use crate::plan::{Expect, Plan, Quantifier};
 use crate::predicate::{Aspects, ClusterView, Condition, NodeView};
 use crate::replica::{Replica, System};
 use crate::world::World;
+use crate::world::requests::Requests;
 use completions::Completions;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
@@ -124,6 +125,7 @@ impl<S: System> World<S> {
             replicas: &self.replicas,
             committed: self.roster.committed.members(),
             completions: &self.watch.completions,
+            requests: &self.requests,
         }
     }
 }
@@ -135,6 +137,7 @@ pub(crate) struct View<'a, R: Replica> {
     /// The last committed configuration.
     pub committed: Membership,
     completions: &'a Completions,
+    requests: &'a Requests,
 }
 
 impl<R: Replica> ClusterView for View<'_, R> {
@@ -188,6 +191,10 @@ impl<R: Replica> ClusterView for View<'_, R> {
 
     fn response_time(&self, id: &str) -> Option<Nanos> {
         self.completions.response_time_of(id)
+    }
+
+    fn obstacle(&self, id: &str) -> Option<String> {
+        self.completions.obstacle_of(id, self.requests)
     }
 
     fn completion_time(&self, id: &str) -> Option<Nanos> {
