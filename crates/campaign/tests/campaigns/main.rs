@@ -12,6 +12,7 @@ mod fuzz;
 mod mistakes;
 mod obedient;
 mod promises;
+mod replay;
 mod shrink;
 mod smallest;
 mod why;
