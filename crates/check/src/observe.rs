@@ -117,7 +117,8 @@ pub trait Observe {
 
     /// Returns true if this node's leases follow thesis §6.4.1 exactly: they rely only on followers refusing
     /// votes for the min election timeout, and are void for the rest of the term once it sends TimeoutNow.
-    /// `fresh_reads` then reports a read outside the lease even if its result was up to date.
+    /// `fresh_reads` then reports a read outside the lease even if its result was up to date, and a message
+    /// named `Heartbeat` must bind its receiver as AppendEntries does.
     fn has_strict_lease(&self) -> bool {
         false
     }

@@ -6,6 +6,7 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::observe::Role;
 use crate::property::Property;
 use crate::state::commits::{Commits, News};
 use crate::state::logs::Log;
@@ -38,14 +39,16 @@ impl CommitDurability {
         let Some(commit) = seen.commit.filter(|commit| commit.news != News::Known) else { return };
         findings.observe(Property::CommitDurability);
         let holders = holders(logs, commit.index, commit.id);
-        if quorums.commit(seen.at.node, seen.leads(), holders) {
+        // A leader that commits its own removal steps down in the same step.
+        let led = seen.leads() || (seen.before.role, seen.before.term) == (Role::Leader, seen.now.term);
+        if quorums.commit(seen.at.node, led, holders) {
             if commit.news != News::Stray {
                 (self.counted, self.at) = (commit.index, seen.at);
             }
             return;
         }
         findings.report(Property::CommitDurability, seen.at, || {
-            let (index, (disks, nodes)) = (commit.index, quorums.share(holders));
+            let (index, (disks, nodes)) = (commit.index, quorums.share_at(seen.at.node, led, holders));
             let durable = Statement::DurableOn { index, disks, nodes };
             vec![Evidence::new(seen.at, Statement::Committed { index }), Evidence::new(seen.at, durable)]
         });

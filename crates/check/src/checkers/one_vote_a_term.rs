@@ -3,6 +3,8 @@
 //! A vote is a granted reply, or a RequestVote that the node sends as candidate. The vote on a node's disk does not
 //! count, because some libraries store the leader there. Such a library may also grant a late request of the leader. So
 //! a vote for the node that already leads the term is not a violation: it elects no second leader.
+//!
+//! Erasing a granted vote from the disk is a violation too, because it frees the node to vote again.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -59,6 +61,25 @@ impl OneVoteATerm {
             let fact =
                 |vote: Vote| Evidence::new(vote.at, Statement::Voted { candidate: vote.candidate, term });
             findings.report(Property::OneVoteATerm, at, || vec![fact(first), fact(vote)]);
+        }
+    }
+
+    /// The node erased its durable vote for `candidate` and stayed in `term`. That is safe only if the vote
+    /// cannot count: it was never sent, the node gave up its own election, or another node is `leader`.
+    pub(crate) fn withdrew(
+        &self,
+        at: At,
+        term: Term,
+        candidate: NodeId,
+        leader: Option<NodeId>,
+        findings: &mut Findings,
+    ) {
+        let Some(vote) = self.votes[at.node.slot()].get(term) else { return };
+        if vote.candidate == candidate && leader.map_or(candidate != at.node, |leader| leader == candidate) {
+            findings.report(Property::OneVoteATerm, at, || {
+                let voted = Evidence::new(vote.at, Statement::Voted { candidate, term });
+                vec![voted, Evidence::new(at, Statement::DiskHolds { term, vote: None })]
+            });
         }
     }
 

@@ -60,6 +60,12 @@ impl PersistBeforeSend {
         node.unsynced_candidacy = node.unsynced_candidacy.filter(|&term| !node.holds(term, Some(at.node)));
     }
 
+    /// The vote in `term` that is on the node's disk.
+    pub(crate) fn durable_vote(&self, node: NodeId, term: Term) -> Option<NodeId> {
+        let node = &self.nodes[node.slot()];
+        node.vote.filter(|_| node.term == term)
+    }
+
     /// Returns true if the message promises a term or a vote that is not durable.
     #[inline]
     pub(crate) fn sent(

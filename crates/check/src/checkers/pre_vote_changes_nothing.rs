@@ -70,7 +70,10 @@ impl PreVoteChangesNothing {
     /// The world has seen the node do this in the unfinished step.
     pub(crate) fn did(&mut self, node: NodeId, change: Changed) {
         if let Some(step) = self.steps.iter_mut().find(|step| step.at.node == node) {
-            step.did.get_or_insert(change);
+            // This write may flush an earlier step's change. `one_vote_a_term` checks whether it erases a vote.
+            if change != (Changed::HardState { term: step.before.term, vote: None }) {
+                step.did.get_or_insert(change);
+            }
         }
     }
 

@@ -37,6 +37,8 @@ struct Voter {
     stays: bool,
     /// Whether it keeps this promise when it restarts.
     remembers: bool,
+    /// Whether its leases, if enabled, are strict. A message named `Heartbeat` then binds it too.
+    has_strict_lease: bool,
     /// The last candidate that has asked while the node heard a leader, with what it had heard.
     asked: Option<(NodeId, Heard)>,
 }
@@ -73,6 +75,10 @@ impl StaysWithLeader {
         (voter.stays, voter.remembers) = (true, remembers);
     }
 
+    pub(crate) fn set_strict_lease(&mut self, node: NodeId, is_strict: bool) {
+        self.voters[node.slot()].has_strict_lease = is_strict;
+    }
+
     /// The leader that this node hears now, if there is one in its term.
     pub(crate) fn hears(&self, at: At, term: Term) -> Option<Heard> {
         let Voter { heard, patience, .. } = self.voters[at.node.slot()];
@@ -89,7 +95,9 @@ impl StaysWithLeader {
 
     #[inline(never)]
     fn heard(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) {
-        let leads = matches!(brief.kind, Kind::AppendEntries | Kind::InstallSnapshot);
+        let voter = &self.voters[at.node.slot()];
+        let leads = matches!(brief.kind, Kind::AppendEntries | Kind::InstallSnapshot)
+            || voter.remembers && voter.has_strict_lease && brief.kind.name() == "Heartbeat";
         if leads && brief.term >= term {
             self.voters[at.node.slot()].heard = Some((at, from, brief.term));
         } else if brief.kind == Kind::RequestVote {

@@ -42,6 +42,7 @@ enum Claim {
     Change(Membership),
     Transfer(NodeId, TransferClaim),
     Read { command: Command, has_lease: bool },
+    FollowerRead(Command),
     Snapshot(Placed),
 }
 
@@ -125,6 +126,32 @@ impl Checks {
         let Extensions { read_index, leases, .. } = self.extensions;
         if self.nodes.leaders & (read_index | leases) & at.node.bit() != 0 {
             self.claim(at, Claim::Read { command, has_lease: has_leases || leases & at.node.bit() != 0 });
+        } else if read_index & at.node.bit() != 0 && leases == 0 && !has_leases {
+            self.claim(at, Claim::FollowerRead(command));
+        }
+    }
+
+    /// The node votes for `candidate` in `term`, which ends its part in the leases of earlier leaders.
+    pub(super) fn end_backing(&mut self, at: At, candidate: NodeId, term: Term) {
+        if self.extensions.reads.is_enabled() {
+            for leader in self.nodes.leaders_above(0) {
+                if leader != candidate && self.nodes.last[leader.slot()].look.term < term {
+                    self.extensions.reads.voted_against(at, leader);
+                }
+            }
+        }
+    }
+
+    /// The node's disk now holds `term` without a vote, and `appended` from the same write.
+    #[cold]
+    pub(super) fn persisted_no_vote(&mut self, at: At, term: Term, appended: &[Entry]) {
+        let Some(candidate) = self.persist_before_send.durable_vote(at.node, term) else { return };
+        let last_index = self.logs[at.node.slot()].memory.last_index();
+        let last = || (last_index > 0).then(|| self.entry_in_memory(at.node, last_index)).flatten();
+        // With an entry of the term, the up-to-date check rejects all of the term's other candidates.
+        if appended.last().copied().or_else(last).is_none_or(|entry| entry.term < term) {
+            let leader = self.election_safety.leader_of(term);
+            self.one_vote_a_term.withdrew(at, term, candidate, leader, &mut self.findings);
         }
     }
 
@@ -206,6 +233,11 @@ impl Checks {
                         self.history.get(command).filter(|_| !has_lease || replica.has_strict_lease())
                     {
                         extensions.reads.served(at, &read, quorums.of(node), has_lease, findings);
+                    }
+                }
+                Claim::FollowerRead(command) => {
+                    if let Some(read) = self.history.get(command) {
+                        extensions.reads.served_by_follower(at, &read, quorums, findings);
                     }
                 }
                 Claim::Snapshot(placed) => {

@@ -142,6 +142,7 @@ impl Checks {
         audit::recovered(at, &self.logs[at.node.slot()], now.changed_from, &mut self.findings);
         let seen = self.seen(at, now, change);
         self.terms_go_up.started(&seen, &mut self.findings);
+        self.features.stays_with_leader.set_strict_lease(at.node, replica.has_strict_lease());
         if again {
             self.coverage.restarted(now.last_index, self.commits.last_index());
         }
@@ -173,6 +174,7 @@ impl Checks {
         self.elected_by_a_quorum.sent(at, to, brief);
         if brief.kind == Kind::RequestVoteReply && brief.granted == Some(true) {
             self.features.stays_with_leader.votes(at, to, &mut self.findings);
+            self.end_backing(at, to, brief.term);
         }
         let votes = &self.one_vote_a_term;
         self.coverage.sent_in_election(at, to, brief, || votes.voted(at.node, brief.term));
@@ -203,6 +205,10 @@ impl Checks {
         suffix: Option<(Index, &[Entry])>,
     ) {
         if let Some((term, vote)) = hard_state {
+            // While a node is down, only an injected fault can erase its vote.
+            if vote.is_none() && self.nodes.up & at.node.bit() != 0 {
+                self.persisted_no_vote(at, term, suffix.map_or(&[], |(_, entries)| entries));
+            }
             self.terms_go_up.durable(at, term);
             self.persist_before_send.durable(at, term, vote);
         }

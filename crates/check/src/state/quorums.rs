@@ -130,7 +130,16 @@ impl Quorums {
 
     /// For a statement about nodes that are no quorum: how many of them count, and of how many.
     pub(crate) fn share(&self, nodes: u64) -> (usize, usize) {
-        let half = self.latest.weaker_half(nodes);
-        ((nodes & half).count_ones() as usize, half.count_ones() as usize)
+        share(self.latest, nodes)
     }
+
+    /// Like [`Quorums::share`], but in the node's own configuration if it counted as leader.
+    pub(crate) fn share_at(&self, node: NodeId, leads: bool, nodes: u64) -> (usize, usize) {
+        share(if leads { self.of(node) } else { self.latest }, nodes)
+    }
+}
+
+fn share(members: Membership, nodes: u64) -> (usize, usize) {
+    let half = members.weaker_half(nodes);
+    ((nodes & half).count_ones() as usize, half.count_ones() as usize)
 }

@@ -1,12 +1,13 @@
 //! Admin results, pre-vote and read quorums, configurations after compaction, and snapshot chunks.
 
-use crate::bench::{Bench, append, texts};
+use crate::bench::{Bench, append, granted, request, texts};
 use crate::members::{appends, changes, follow, joint, led_by_n1, voters, with_learners};
 use whitewater_check::checks::{Checks, TransferClaim};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
 use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
+use whitewater_check::statement::Changed;
 use whitewater_check::types::{At, NodeId};
 
 /// One whole step of node `n`.
@@ -221,6 +222,95 @@ fn a_strict_lease_ends_with_the_promises_and_at_timeout_now() {
     read(false, 1_999, true).assert_clean();
     assert_says(&read(true, 1_999, false), Property::FreshReads, "only {n1} still backed");
     assert_says(&read(true, 9_000, true), Property::FreshReads, "voids its lease");
+}
+
+/// Node `to` handles a message of this name that `from` has just sent.
+fn deliver(bench: &mut Bench, from: u8, to: u8, name: &str) {
+    let sent_in = bench.at(from).step;
+    step(bench, to, |checks, at| checks.delivered(at, NodeId(from - 1), sent_in, &named(name, None)));
+}
+
+#[test]
+fn a_learner_read_needs_relayed_confirmations_unless_there_are_leases() {
+    let read = |messages: &[(u8, u8)], leader_has_lease| {
+        let mut bench = committed(&[with_learners(voters(&[1, 2, 3]), &[4])]);
+        bench.checks.serves_reads(NodeId(0), leader_has_lease);
+        bench.checks.serves_reads(NodeId(3), false);
+        deliver(&mut bench, 3, 1, "Reply");
+        let command = bench.ask(1, Operation::Get { key: 0 });
+        for &(from, to) in messages {
+            deliver(&mut bench, from, to, "Reply");
+        }
+        step(&mut bench, 4, |checks, at| checks.served_read(at, command, false));
+        bench
+    };
+    read(&[(2, 1), (1, 4)], false).assert_clean();
+    read(&[(2, 4), (3, 4)], false).assert_clean();
+    read(&[(1, 4)], true).assert_clean();
+    assert_says(&read(&[(1, 4)], false), Property::FreshReads, "only {n1, n4}");
+    assert_says(&read(&[(2, 1)], false), Property::FreshReads, "only {n4}");
+}
+
+#[test]
+fn a_message_that_renews_a_strict_lease_binds_its_receiver() {
+    let vote_after = |name, is_strict| {
+        let mut bench = Bench::cold(3);
+        for n in 1..=3 {
+            bench.fake(n).has_strict_lease = is_strict;
+            bench.start(n);
+            bench.checks.serves_reads(NodeId(n - 1), true);
+            bench.checks.stays_with_leaders(NodeId(n - 1), true);
+            bench.checks.hears_leaders_for(NodeId(n - 1), 1_000_000);
+        }
+        bench.elect(1, 1, &[2]);
+        deliver(&mut bench, 1, 2, name);
+        deliver(&mut bench, 2, 1, "Reply");
+        bench.receive(2, 3, request(2));
+        bench.disk(2, 2, Some(3));
+        bench.send(2, 3, granted(2, true));
+        bench
+    };
+    vote_after("Heartbeat", true).assert_only(Property::StaysWithLeader);
+    vote_after("Heartbeat", false).assert_clean();
+    // Only a read shows that the lease relies on a message of another name.
+    let mut bench = vote_after("Ping", true);
+    bench.assert_clean();
+    let command = bench.ask(1, Operation::Get { key: 0 });
+    step(&mut bench, 1, |checks, at| checks.served_read(at, command, true));
+    assert_says(&bench, Property::FreshReads, "only {n1}");
+}
+
+#[test]
+fn a_vote_that_can_count_is_not_erased_within_its_term() {
+    let erase = |n, prepare: fn(&mut Bench)| {
+        let mut bench = Bench::new(5);
+        bench.votes(1, 1, &[2]);
+        prepare(&mut bench);
+        step(&mut bench, n, |checks, at| {
+            checks.received(at, NodeId(2), &named("PreVote", None));
+            checks.changed_in_pre_vote(at.node, Changed::HardState { term: 1, vote: None });
+            checks.durable(at, Some((1, None)), None);
+        });
+        bench
+    };
+    assert_says(&erase(2, |_| {}), Property::OneVoteATerm, "term 1 and no vote");
+    erase(1, |bench| bench.role(1, Role::Follower, 1)).assert_clean();
+    erase(2, |bench| bench.elect(3, 1, &[4, 5])).assert_clean();
+    erase(2, |bench| bench.log_durably(2, 1, &[(1, 0)])).assert_clean();
+}
+
+#[test]
+fn a_leader_that_steps_down_as_it_commits_its_removal_does_not_count_itself() {
+    let commit = |followers: &[u8]| {
+        let mut bench = led_by_n1();
+        changes(&mut bench, 1, voters(&[2, 3]));
+        follow(&mut bench, 1, followers);
+        bench.fake(1).role = Role::Follower;
+        bench.commit(1, 2);
+        bench
+    };
+    commit(&[2, 3]).assert_clean();
+    assert_says(&commit(&[2]), Property::CommitDurability, "1 of 2");
 }
 
 #[test]

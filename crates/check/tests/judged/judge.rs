@@ -360,8 +360,19 @@ fn counts_unsynced_vote(past: &Past<'_>) -> bool {
     at + unsynced.len() == past.events.len() && !crashes(unsynced, node) && 2 * others <= past.nodes
 }
 
+/// Whether the last event erases a node's first vote of a term from its disk, while that vote can count.
+fn erases_vote(past: &Past<'_>) -> bool {
+    let [earlier @ .., Event::HardState { node, term, vote: None }] = past.events else { return false };
+    let (stored, Some(candidate), _) = Past { events: earlier, ..*past }.disk(*node) else { return false };
+    let first = earlier.iter().filter_map(vote).find(|(voter, _, of)| (voter, of) == (node, term));
+    let leader = past.looks().find(|(_, _, state)| state.role == Role::Leader && state.term == *term);
+    first == Some((*node, candidate, stored))
+        && leader.map_or(candidate != *node, |(_, leader, _)| leader == candidate)
+        && past.last_state(*node).is_some_and(|state| state.log.last().is_none_or(|last| last.term < *term))
+}
+
 fn one_vote_a_term(past: &Past<'_>) -> bool {
-    let Some((voter, candidate, term)) = past.events.last().and_then(vote) else { return false };
+    let Some((voter, candidate, term)) = past.events.last().and_then(vote) else { return erases_vote(past) };
     let mut looks = past.looks();
     let leader = looks.find(|(_, _, state)| state.role == Role::Leader && state.term == term);
     if leader.is_some_and(|(_, node, _)| node == candidate) {

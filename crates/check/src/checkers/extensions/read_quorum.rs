@@ -2,13 +2,15 @@
 //! backed its lease at that time (§6.4.1). This finds a bug without waiting for another leader to commit.
 //!
 //! The checker grants the leader all that it could know. Any message that a peer sent after the read began
-//! is a confirmation, and any message from the leader binds a peer for the min election timeout.
+//! is a confirmation, and any message from the leader binds a peer for the min election timeout, or until
+//! that peer votes in a later term. A follower or learner needs the same confirmations, relayed by any nodes.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::history::Recorded;
 use crate::membership::Membership;
 use crate::property::Property;
+use crate::state::quorums::Quorums;
 use crate::types::{At, Nanos, NodeId};
 
 /// The contact between all nodes.
@@ -93,6 +95,53 @@ impl ReadQuorum {
         let backs_until = at.time.saturating_add(self.nodes[node].timeout);
         let link = &mut self.links[node * count + from];
         *link = Link { sent_in: sent_in.max(link.sent_in), backs_until, backed_until };
+    }
+
+    /// The node voted to replace `leader`, so it backs no lease, whichever messages it has acknowledged.
+    pub(crate) fn voted_against(&mut self, at: At, leader: NodeId) {
+        let (count, node, leader) = (self.nodes.len(), at.node.slot(), leader.slot());
+        let end = |until: &mut Nanos| *until = at.time.min(*until);
+        end(&mut self.links[node * count + leader].backs_until);
+        end(&mut self.links[leader * count + node].backed_until);
+    }
+
+    /// A node other than a leader served a read, in a cluster without leases.
+    pub(crate) fn served_by_follower(
+        &self,
+        at: At,
+        read: &Recorded,
+        quorums: &Quorums,
+        findings: &mut Findings,
+    ) {
+        let Recorded { command, operation, invoked, .. } = *read;
+        let nodes = self.sources(at.node, invoked.step);
+        let is_source = |node: &NodeId| nodes & node.bit() != 0;
+        let current = (0..self.nodes.len() as u8).map(NodeId).filter(is_source).map(|node| quorums.of(node));
+        let earlier = self.retired.iter().rev().take_while(|(until, _)| until.time >= invoked.time);
+        let earlier = earlier.filter(|(until, _)| is_source(&until.node)).map(|(_, members)| *members);
+        let mut used = current.chain(earlier).filter(|members| members.voters != 0);
+        let members = used.clone().next().unwrap_or(quorums.founders);
+        // Any source may have counted, and may have left joint consensus in a step that is not observed yet.
+        if used.any(|members| blocks_elections(Membership { outgoing: 0, ..members }, nodes)) {
+            return;
+        }
+        findings.report(Property::FreshReads, at, || {
+            let served = Statement::ServedUnconfirmed { command, nodes, members };
+            vec![Evidence::new(invoked, Statement::Asked { command, operation }), Evidence::new(at, served)]
+        });
+    }
+
+    /// The set of `node` and all nodes that are linked to it by a chain of messages sent after `step`.
+    fn sources(&self, node: NodeId, step: u32) -> u64 {
+        let (count, mut found, mut visited) = (self.nodes.len(), node.bit(), 0);
+        while found != visited {
+            let next = (found & !visited).trailing_zeros() as usize;
+            visited |= 1 << next;
+            for (peer, link) in self.links[next * count..][..count].iter().enumerate() {
+                found |= u64::from(link.sent_in > step) << peer;
+            }
+        }
+        found
     }
 
     /// A leader that uses `members` served a read.

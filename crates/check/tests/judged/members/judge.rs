@@ -158,7 +158,9 @@ impl Past {
         }
         if (self.nodes[n].commit + 1..=state.log.len()).contains(&state.commit) {
             self.nodes[n].commit = state.commit;
-            if !self.committed.starts_with(&state.log[..state.commit]) && !self.is_durable(n, state) {
+            let counted = leads || before.as_ref().is_some_and(led);
+            if !self.committed.starts_with(&state.log[..state.commit]) && !self.is_durable(n, state, counted)
+            {
                 violated.push(Property::CommitDurability);
             }
         }
@@ -214,7 +216,7 @@ impl Past {
 
     /// Returns true if a quorum has what the node shows as committed. A leader counts by the configuration that it uses. If
     /// a follower shows it first, another configuration may have counted.
-    fn is_durable(&mut self, n: usize, state: &State) -> bool {
+    fn is_durable(&mut self, n: usize, state: &State, as_leader: bool) -> bool {
         let log = &state.log[..state.commit];
         let is_longest = log.starts_with(&self.committed);
         if is_longest {
@@ -229,7 +231,7 @@ impl Past {
         let holders = self.holders(log);
         let known = self.known.iter().rev().map(|(_, members)| members);
         let in_force = self.nodes.iter().flat_map(|node| &node.uses);
-        let others = known.chain(in_force).filter(|_| state.role != Role::Leader);
+        let others = known.chain(in_force).filter(|_| !as_leader);
         let mut all = self.nodes[n].uses.iter().chain(others).chain([&self.settled]);
         let Some(members) = all.find(|members| is_quorum(**members, &holders)) else { return false };
         self.counted_by = *members;
