@@ -62,6 +62,8 @@ pub struct Film {
     snapshots: BTreeMap<(NodeId, Index), Vec<u8>>,
     /// For each node, its timers, each with the first moment for which they are valid.
     timers: Vec<Vec<(Moment, Timers)>>,
+    /// For each leader, its final matchIndex for each peer and the moment at which it was set.
+    matches: Vec<BTreeMap<NodeId, (Moment, Index)>>,
     /// The shortest election timeout.
     patience: Nanos,
     /// Whether writes survive a crash without an fsync.
@@ -195,6 +197,11 @@ impl Film {
     /// The bytes attached to a snapshot of a node. `None` if it never became durable.
     pub(crate) fn snapshot_metadata(&self, node: NodeId, index: Index) -> Option<&[u8]> {
         self.snapshots.get(&(node, index)).map(Vec::as_slice)
+    }
+
+    /// When a leader last changed its matchIndex for a peer, and the new value. `None` if it reports none.
+    pub(crate) fn last_match(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
+        self.matches[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
     }
 
     /// The timers of a node at a moment.

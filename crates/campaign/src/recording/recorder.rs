@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use whitewater_check::finding::Findings;
-use whitewater_check::observe::Observation;
+use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{At, Entry, Index, NodeId};
 use whitewater_sim::contents::Content;
 use whitewater_sim::scene::{Leases, Scene, Spectator, Stored};
@@ -95,6 +95,7 @@ pub(super) struct Recorder {
 struct Seen {
     reel: Reel,
     timers: Vec<(Moment, Timers)>,
+    matches: BTreeMap<NodeId, (Moment, Index)>,
     frame: Frame,
     step: u32,
     /// Whether that step had ended.
@@ -130,6 +131,7 @@ impl Recorder {
     /// Returns the film, with the trace of its run.
     pub(super) fn developed(self, records: Vec<Record>) -> Film {
         let Self { moments, nodes, snapshots, plights, findings, mistakes, leases, contents, log } = self;
+        let matches = nodes.iter().map(|seen| seen.matches.clone()).collect();
         let (reels, timers) = nodes.into_iter().map(|seen| (seen.reel, seen.timers)).unzip();
         let tape = Tape::new(records);
         let ends = (0..).zip(&moments).filter_map(|(moment, instant)| {
@@ -145,6 +147,7 @@ impl Recorder {
             tape,
             timers,
             snapshots,
+            matches,
             patience: 0,
             keeps_writes: false,
             plights,
@@ -195,12 +198,26 @@ impl Seen {
         let before = std::mem::replace(&mut self.frame, frame);
         if ended {
             self.read_memory(scene, node, &look, &before, moment);
+            self.read_matches(scene, node, moment);
         } else if !server.up && !self.memory.is_empty() {
             self.memory.clear();
             self.reel.memory.changes.push(Change { moment, from: 1, entries: Vec::new() });
         }
         self.read_disk(scene, node, ends || ended && look.changed_from.is_some(), moment);
         ended.then_some(server.step)
+    }
+
+    fn read_matches(&mut self, scene: &dyn Scene, node: NodeId, moment: Moment) {
+        if self.frame.role != Role::Leader {
+            return self.matches.clear();
+        }
+        for peer in nodes(scene).filter(|peer| *peer != node) {
+            let index = scene.progress(node, peer).map_or(0, |progress| progress.match_index);
+            let known = self.matches.entry(peer).or_default();
+            if known.1 != index {
+                *known = (moment, index);
+            }
+        }
     }
 
     fn read_memory(

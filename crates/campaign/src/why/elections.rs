@@ -196,6 +196,14 @@ impl Slice<'_> {
         }
     }
 
+    /// Explains a vote that the step ending at `until` erased from the disk.
+    pub(super) fn withdrawn_vote(&mut self, voter: NodeId, term: Term, until: Moment) {
+        let Some(&(candidate, place)) = self.votes(voter, term).first() else { return };
+        let text = format!("{voter} votes for {} in term {term}", whom(voter, candidate));
+        self.tell_of(115, place, "§5.2", (Topic::Vote, text));
+        self.takes_back(voter, term, self.film.before(place), until);
+    }
+
     pub(super) fn voted(&mut self, voter: NodeId, term: Term) {
         let votes = self.votes(voter, term);
         let Some((first, rest)) = votes.split_first() else { return };
@@ -294,6 +302,11 @@ impl Slice<'_> {
             let same = (before.stored_term, frame.stored_term) == (term, term);
             if let Some(vote) = before.stored_vote.filter(|_| same && frame.stored_vote.is_none()) {
                 let event = film.event(voter, *moment);
+                if event.is_some_and(|(place, it)| {
+                    it.what != What::ElectionTimeout && self.erased_vote(place, term)
+                }) {
+                    return true;
+                }
                 let at = event.map_or_else(String::new, |(_, record)| occasion(record));
                 let text = format!(
                     "{voter} clears its vote for {}{at}, although it stays in term {term}",

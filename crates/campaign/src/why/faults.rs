@@ -64,7 +64,9 @@ impl Slice<'_> {
         let Some(wipe) = self.last_record(node, What::Disk(DiskState::Wiped), from, to) else { return false };
         let text =
             format!("{node}'s disk is wiped, including {loses}; Raft assumes that durable state survives");
-        self.tell_of(200, wipe, "", (Topic::Crash, text));
+        if !self.replaced_disk(node, wipe) {
+            self.tell_of(200, wipe, "", (Topic::Crash, text));
+        }
         self.restart(node, to);
         true
     }

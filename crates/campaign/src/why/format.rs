@@ -30,6 +30,11 @@ pub(super) fn members(set: u64) -> impl Iterator<Item = NodeId> {
     (0..NodeId::MAX as u8).map(NodeId).filter(move |node| set & node.bit() != 0)
 }
 
+/// Returns true if a node is an old or a new voter in a configuration.
+pub(super) fn votes(members: Membership, node: NodeId) -> bool {
+    (members.voters | members.outgoing) & node.bit() != 0
+}
+
 /// A set of nodes for use in parentheses, such as `n1, n3`.
 pub(super) fn commas(set: u64) -> String {
     members(set).map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
@@ -40,7 +45,7 @@ pub(super) fn shortfall(members: Membership, agreed: u64) -> String {
     let share = |set: u64| format!("{} of {}", (agreed & set).count_ones(), set.count_ones());
     let (old, new) = (members.outgoing, members.voters);
     let counts = match members.is_joint() {
-        true => format!("{} old voters, {} new, {} combined", share(old), share(new), share(old | new)),
+        true => format!("{} old voters and {} new voters", share(old), share(new)),
         false => format!("{} voters", share(new)),
     };
     match agreed & !(old | new) {

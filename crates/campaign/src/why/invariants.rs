@@ -1,6 +1,7 @@
 //! Turns the evidence for a violated protocol invariant into lines, each at the step where it happened.
 
-use crate::why::format::{end, millis, nodes, occasion, role};
+use crate::recording::tape::arrived;
+use crate::why::format::{end, millis, nodes, occasion, role, shortfall};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::membership::Membership;
@@ -31,6 +32,12 @@ impl Slice<'_> {
             return;
         }
         let Some((place, _)) = self.film.tape().event(at.step) else { return };
+        if let Some(Statement::Changed(Changed::HardState { term, vote: None })) =
+            evidence.last().map(|it| it.says)
+            && self.erased_vote(place, term)
+        {
+            return;
+        }
         let section = finding.property.section();
         // A node alone is responsible for these. Other violations may result from what other nodes did.
         let own = self
@@ -60,6 +67,15 @@ impl Slice<'_> {
 
     fn cause(&self, at: At) -> String {
         self.film.tape().event(at.step).map_or_else(String::new, |(_, event)| occasion(event))
+    }
+
+    /// The nodes whose messages a node received between two of its steps.
+    fn senders_between(&self, from: At, to: At) -> u64 {
+        let own = self
+            .records(0, usize::MAX)
+            .filter(|(_, it)| it.node == to.node && it.time > from.time && it.step < to.step);
+        let messages = own.filter(|(_, it)| arrived(it.what).is_some() && it.event().message().is_some());
+        messages.fold(0, |set, (_, it)| set | it.peer.bit())
     }
 
     /// A commitIndex, matchIndex or nextIndex is too low.
@@ -121,22 +137,28 @@ impl Slice<'_> {
         use Statement::{HandsOver, LastHeard, LeadsUnheard, LeadsWithLog, StandsForOldLeader};
         let (first, node) = (evidence.first()?, at.node);
         let text = match (first.says, evidence.last()?.says) {
-            (earlier, LeadsUnheard { term, since, waited, promised }) => {
+            (earlier, LeadsUnheard { term, waited, promised, .. }) => {
                 self.timed = true;
                 self.ask(Claim::Led(node, term));
+                let senders = self.senders_between(first.at, at);
                 if let LastHeard { peer, .. } = earlier {
-                    self.context(
-                        first.at,
-                        Topic::Other,
-                        format!("{node} hears from {peer} for the last time"),
-                    );
+                    let last = match senders & peer.bit() {
+                        0 => " for the last time",
+                        _ => "; its later messages do not count for CheckQuorum",
+                    };
+                    self.context(first.at, Topic::Other, format!("{node} hears from {peer}{last}"));
                 }
                 let members = self.film.frame(node, self.film.end_of(at.step, node)).members;
                 self.configured.push((node, self.film.end_of(at.step, node)));
                 self.all().for_each(|peer| self.down(peer, self.film.end_of(at.step, node)));
-                let heard = match since & !node.bit() {
+                let heard = match senders {
                     0 => "no other node".to_owned(),
-                    some => format!("only {}", nodes(some)),
+                    some if members.has_quorum(some | node.bit()) => "no quorum of its followers".to_owned(),
+                    some => format!(
+                        "only {} (with {node}, {})",
+                        nodes(some),
+                        shortfall(members, some | node.bit())
+                    ),
                 };
                 format!(
                     "{node} does not step down after hearing from {heard} for {} (limit {}; {members})",
@@ -170,7 +192,10 @@ impl Slice<'_> {
         use Statement::{Leads, ReturnsToMembers, Stood, UsesMembers};
         let (first, last, node) = (evidence.first()?, evidence.last()?, at.node);
         let moment = self.film.end_of(at.step, node);
-        let removed = |members| format!("{node} knows that its removal is committed ({members})");
+        let removed = |members: Membership| {
+            let status = if members.learners & node.bit() == 0 { "not a member" } else { "a learner" };
+            format!("{node} is {status} in its committed configuration ({members})")
+        };
         Some(match (first.says, last.says) {
             (ChangedMembers { index, members, .. }, HadCommittedOnly { index: commit }) => {
                 let pending = self.configuration(node, index - 1, moment);
@@ -201,9 +226,13 @@ impl Slice<'_> {
             }
             (KnewMembers { members }, Stood { term }) => {
                 self.context(first.at, Topic::Configuration, removed(members));
+                self.candidacy(node, term);
                 (
                     Topic::Vote,
-                    format!("{node} starts an election for term {term}, although it is not a voter"),
+                    format!(
+                        "{node} starts an election for term {term}{}, although it is not a voter",
+                        self.cause(at)
+                    ),
                 )
             }
             (_, UsesMembers { members, .. }) => (Topic::Other, self.absent_configuration(at, members)),

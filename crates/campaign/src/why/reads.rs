@@ -2,11 +2,13 @@
 //! state was current, through a quorum or a lease.
 
 use crate::recording::tape::arrived;
-use crate::why::format::{message, millis, occasion};
+use crate::why::format::{kind, message, millis, nodes, occasion, ordinal, shortfall};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
+use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
+use whitewater_sim::scene::Leases;
 use whitewater_sim::trace::{Record, What};
 
 /// A reply that confirms a leader.
@@ -41,11 +43,17 @@ impl Slice<'_> {
             let confirmed =
                 if self.is_confirmed(received, place) { "" } else { ", with no quorum check and" };
             let text = format!("{text}{confirmed} before committing any entry in term {}", frame.term);
-            self.accuse_at(place, "§8", (Topic::Read, text));
+            self.accuse_at(place, self.read_section(), (Topic::Read, text));
         }
         let newer =
             self.leaders(before).into_iter().filter(|(other, term)| *other != node && *term > frame.term);
         newer.for_each(|(other, term)| self.ask(Claim::Led(other, term)));
+    }
+
+    /// The paper and the thesis both have the rules for reads. Returns the section that the heading cites.
+    pub(super) fn read_section(&self) -> &'static str {
+        let first = self.verdict.found().next().filter(|first| first.property == Property::FreshReads);
+        first.map_or("§8", |first| first.property.section())
     }
 
     fn read_as_leader(&mut self, command: Command, place: usize, text: String) {
@@ -71,7 +79,7 @@ impl Slice<'_> {
         }
         if !self.is_confirmed(received, place) {
             let renewed = self.last_quorum(place, received);
-            self.partial_quorum(renewed.unwrap_or(0), place);
+            self.partial_quorum(received, renewed, place);
             // A lease read does not wait. One that a reply releases relied on that reply.
             let event = self.film.tape().event(step).filter(|(_, event)| arrived(event.what).is_some());
             let is_stale = self.all().any(|other| self.highest_commit(other, received) > index);
@@ -119,19 +127,39 @@ impl Slice<'_> {
         frames.map(|(_, frame)| frame.commit_index).max().unwrap_or(0)
     }
 
-    /// Reports the replies to messages sent after `since`, if there are any but they are not a quorum.
-    fn partial_quorum(&mut self, since: usize, place: usize) {
+    /// Reports the replies that could confirm a read or renew a lease, if there are some but no quorum.
+    fn partial_quorum(&mut self, received: usize, renewed: Option<usize>, place: usize) {
         let (node, moment) = (self.record(place).node, self.film.before(place));
-        let mut replies = self.confirmations(since, place);
-        replies.retain(|reply| {
-            reply.requested.is_some_and(|sent| self.record(sent).step > self.record(since).step)
-        });
+        let (first, origin) = match (self.film.leases(), renewed) {
+            (Leases::Off, _) => (self.record(received).step, "since the read arrived".to_owned()),
+            (_, Some(sent)) => (self.record(sent).step + 1, format!("after step {}", self.record(sent).step)),
+            (_, None) => (0, "in this term".to_owned()),
+        };
+        let mut replies = self.confirmations(renewed.unwrap_or(0), place);
+        replies.retain(|reply| reply.requested.is_some_and(|sent| self.record(sent).step >= first));
         let heard = replies.iter().fold(node.bit(), |set, reply| set | reply.by.bit());
-        if let Some(last) = replies.last().filter(|_| !self.members(node, moment, heard).has_quorum(heard)) {
-            let tally = self.tally("confirmations", (node, moment), heard);
-            let text = format!("{node} hears from {}, which leaves it {tally}", last.by);
-            self.tell_of(123, last.arrived, "", (Topic::Configuration, text));
-        }
+        let members = self.members(node, moment, heard);
+        // A system that has a message for quorum checks probably counts only the replies to it.
+        let what = |reply: &Confirmation| self.record(reply.arrived).what;
+        let last = replies.iter().max_by_key(|reply| what(reply) != What::Received(Kind::AppendEntriesReply));
+        let Some(last) = last.filter(|_| !members.has_quorum(heard)) else { return };
+        let again = match replies.iter().filter(|it| (it.by, what(it)) == (last.by, what(last))).count() {
+            1 => String::new(),
+            count => format!(
+                " again ({} {}; a node counts once)",
+                ordinal(count as u32),
+                kind(self.record(last.arrived))
+            ),
+        };
+        let text = format!(
+            "{node} hears from {}{again}, but only {} answered messages sent {origin}: no quorum \
+             (with {node}, {}; {})",
+            last.by,
+            nodes(heard & !node.bit()),
+            shortfall(members, heard),
+            self.sourced(node, members, moment)
+        );
+        self.tell_of(123, last.arrived, "", (Topic::Configuration, text));
     }
 
     /// Reports the newest quorum of replies that a leader had when it served the read that it `received`.
@@ -190,12 +218,17 @@ impl Slice<'_> {
     fn confirmations(&self, since: usize, place: usize) -> Vec<Confirmation> {
         let (tape, node) = (self.film.tape(), self.record(place).node);
         let term = self.film.frame(node, self.film.before(place)).term;
+        let is_forwarded = |record: &Record| {
+            kind(record).contains("Read")
+                && tape.event(record.cause).is_some_and(|(_, it)| it.what == What::Requested)
+        };
         let confirms = |record: &Record| {
             let is_other = |kind: Kind| {
                 matches!(kind, Kind::Named(_))
                     && !kind.name().starts_with("PreVote")
                     && kind.name() != "ReadIndex"
                     && Administered::of(record).is_none()
+                    && !is_forwarded(record)
             };
             let reply =
                 arrived(record.what).is_some_and(|kind| kind == Kind::AppendEntriesReply || is_other(kind));

@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::tape::is_sent;
-use crate::why::format::{end, list, occasion};
+use crate::why::format::{end, list, occasion, votes};
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -118,8 +118,4 @@ impl Slice<'_> {
             }
         }
     }
-}
-
-fn votes(members: Membership, node: NodeId) -> bool {
-    (members.voters | members.outgoing) & node.bit() != 0
 }

@@ -319,6 +319,11 @@ impl Slice<'_> {
         };
         let highest: Option<Term> = evidence.iter().filter_map(term).max();
         highest.into_iter().for_each(|term| self.ask(Claim::Voted(node, term)));
+        if finding.property == Property::OneVoteATerm
+            && let Some(Statement::DiskHolds { term, .. }) = evidence.last().map(|one| one.says)
+        {
+            self.withdrawn_vote(node, term, self.film.end_of(finding.at.step, node));
+        }
         if finding.property == Property::PersistBeforeSend {
             self.not_stored(finding);
         }

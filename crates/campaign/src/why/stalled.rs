@@ -76,13 +76,17 @@ impl Slice<'_> {
             own(record) && Administered::of(record) == Some(Administered::TransferAsked) && !is_refused
         };
         let since = self.records(0, place).rfind(|(_, record)| is_over(record)).map_or(0, |(place, _)| place);
-        let Some((_, asked)) = self.records(since, place).find(|(_, record)| begins(record)) else { return };
+        let Some((began, asked)) = self.records(since, place).find(|(_, record)| begins(record)) else {
+            return;
+        };
         let waits = refused.time - asked.time;
         if waits > PATIENCE * self.film.patience() {
             let (to, seconds) = (asked.peer, waits / 1_000_000_000);
             let text =
                 format!("{leader} still rejects requests {seconds}s into its leadership transfer to {to}");
             self.accuse_at(place, "thesis §3.10", text);
+            self.admin_request(began);
+            self.removed_target(began);
         }
     }
 
@@ -216,6 +220,7 @@ impl Slice<'_> {
                 "{leader} keeps nextIndex for {node} above index {index}, which {node} acked earlier"
             );
             self.tell_of(182, place, "§5.3", text);
+            self.ack_from_replaced_disk(leader, node, index, last);
             let held = film.reel(node).first(0, |frame| frame.last_index >= index);
             return held.into_iter().for_each(|moment| self.ask(Claim::Lost(node, index, moment)));
         }
@@ -223,7 +228,10 @@ impl Slice<'_> {
             "{leader} sends {node} prevLogIndex {after} again after {times} rejections, \
                  instead of lowering nextIndex"
         );
-        self.accuse_at(again, "§5.3", text);
+        match self.unacked_match(leader, node) {
+            true => self.tell_of(182, again, "§5.3", text),
+            false => self.accuse_at(again, "§5.3", text),
+        }
     }
 
     /// A leader must send heartbeats to every node before an election timeout expires (§5.2, §5.6). Checks the last
@@ -333,6 +341,7 @@ impl Slice<'_> {
             let up = self.film.frame(peer, last).up;
             if up {
                 self.deceived(leader, peer, last);
+                self.unacked_match(leader, peer);
                 let answered = said.and_then(|(_, said)| self.film.tape().event(said.step));
                 let request = answered.and_then(|(place, _)| self.received(place));
                 request.into_iter().for_each(|received| {

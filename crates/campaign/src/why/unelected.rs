@@ -4,7 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::{arrived, left};
 use crate::why::elections::Votes;
-use crate::why::format::{end, message, ordinal, role, whom};
+use crate::why::format::{end, message, ordinal, role, votes, whom};
 use crate::why::slice::{Slice, Topic};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
@@ -64,6 +64,7 @@ impl Slice<'_> {
                         (Topic::Vote, format!("{node} starts its {nth} election since {origin}{vain}"));
                     self.tell_of(150, place, "§5.2", text);
                 }
+                None if self.is_outsider(node, last) => {}
                 None if self.told.iter().any(|told| told.line.broken && told.line.at.node == node) => {}
                 None if !elected && self.asks_for_pre_votes(node, since) => {}
                 None if self.blocks_election_after_removal(node, since) => {}
@@ -103,8 +104,21 @@ impl Slice<'_> {
     /// Returns true if the node votes, according to the members that it uses in the end.
     fn is_voter(&self, node: NodeId) -> bool {
         let last = self.film.moments().len().saturating_sub(1);
-        let members = self.film.frame(node, last).members;
-        (members.voters | members.outgoing) & node.bit() != 0
+        votes(self.film.frame(node, last).members, node)
+    }
+
+    /// Returns true if no leader regards the node as a voter or, without a leader, no node does.
+    fn is_outsider(&self, node: NodeId, last: Moment) -> bool {
+        let leaders = self.leaders(last);
+        let mut judges =
+            self.all().filter(|it| leaders.is_empty() || leaders.iter().any(|(leader, _)| leader == it));
+        let has_voters = self.all().any(|other| self.is_voter(other));
+        has_voters
+            && !judges.any(|judge| {
+                let latest = self.configuration(judge, Index::MAX, last);
+                votes(self.film.frame(judge, last).members, node)
+                    || latest.is_some_and(|(_, it)| votes(it, node))
+            })
     }
 
     /// A node that does not lead must wait for an election timeout, and a leader for its next heartbeat (§5.2). Reports since when a

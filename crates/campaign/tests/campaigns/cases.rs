@@ -134,15 +134,3 @@ fn a_lease_that_the_clocks_outran_is_no_mistake_of_the_node() {
     assert!(story.lines.iter().all(|line| !line.broken), "{:#?}", text(&story));
     assert!(text(&story).iter().any(|line| line.contains("clock drift exceeds what its lease allows")));
 }
-
-/// Each planted mistake on a seed that shows it: no line may say of an honest step that it breaks a rule.
-#[test]
-fn stories_accuse_only_steps_with_a_mistake_in_them() {
-    crate::mistakes::SEEDS.iter().filter(|(name, _)| !crate::mistakes::SLOW.contains(name)).for_each(
-        |(name, seed)| {
-            let weighed = crate::why::weighed(name, *seed);
-            let lies: Vec<&str> = weighed.false_accusations.iter().map(|line| line.text.as_str()).collect();
-            assert!(lies.is_empty(), "{name}, seed {}: {lies:#?}", weighed.verdict.seed);
-        },
-    );
-}

@@ -65,12 +65,12 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("keeps-conflicting-tail", 1),
     ("keeps-truncated-members", 4),
     ("keeps-vote-in-three-bits", 3),
-    ("late-pre-vote-starts-election", 36),
+    ("late-pre-vote-starts-election", 65),
     ("leader-backs-up-its-own-log", 1),
     ("leads-after-its-removal", 2),
     ("leads-on-in-its-term", 1),
     ("leads-without-a-majority", 1),
-    ("learners-confirm-reads", 1),
+    ("learners-confirm-reads", 3),
     ("lease-allows-for-one-clock", 6),
     ("lease-from-the-answer", 76),
     ("lease-from-the-repeat", 186),
@@ -111,7 +111,7 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("skips-previous-check", 1),
     ("skips-replay", 1),
     ("snapshot-covers-unapplied", 1),
-    ("snapshot-starts-over", 309),
+    ("snapshot-starts-over", 47),
     ("snapshot-without-members", 1),
     ("snapshot-without-sessions", 9),
     ("sync-covers-later-writes", 544),
@@ -169,3 +169,23 @@ pub(crate) const ELSEWHERE: &[(&str, &str)] = &[
 /// or an earlier one of several writes.
 pub(crate) const SILENT: [&str; 4] =
     ["cuts-tail-apart", "gives-up-on-followers", "heartbeats-too-slow", "writes-entries-apart"];
+
+/// Text with which the explanation of a bug must name its cause.
+pub(crate) const CAUSES: &[(&str, &str)] = &[
+    ("snapshot-without-members", "yields an empty configuration"),
+    ("uses-members-when-applied", "is not using the latest configuration"),
+    ("changes-twice-at-once", "before the previous configuration"),
+    ("counts-new-voters-only", "old voters"),
+    ("counts-learners", "not voting"),
+    ("match-from-log-end", "which does not cover entry"),
+    ("old-answers-confirm", "after sending the last message that a quorum answered"),
+    ("lease-ignores-drift", "last hears from a quorum"),
+    ("lease-outlives-transfer", "sends TimeoutNow"),
+    ("confirms-anybody", "although it is in term"),
+    ("learners-confirm-reads", "not voting"),
+    ("late-pre-vote-starts-election", "starts a pre-vote"),
+    ("change-done-before-commit", "as complete"),
+    ("inherited-joint-stays", "never appends the final configuration"),
+    ("transfers-for-ever", "is asked to transfer leadership"),
+    ("removed-servers-stand", "in its committed configuration"),
+];

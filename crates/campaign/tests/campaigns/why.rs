@@ -1,6 +1,6 @@
 //! Why: for every planted bug the story of a run that shows it, and the paper's own stories word for word.
 
-use crate::mistakes::{ELSEWHERE, SEEDS, SILENT, SLOW};
+use crate::mistakes::{CAUSES, ELSEWHERE, SEEDS, SILENT, SLOW};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::ControlFlow;
@@ -10,10 +10,9 @@ use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::film::film;
 use whitewater_campaign::run::{How, run};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_campaign::truth::{Honesty, Weighed, weigh};
-use whitewater_campaign::why::{LONGEST, Line, Story, filmed};
+use whitewater_campaign::why::{LONGEST, Line, Story, filmed, why};
 use whitewater_check::property::Property;
-use whitewater_check::types::NodeId;
+use whitewater_check::types::{At, NodeId};
 use whitewater_sim::run::Settings;
 use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::scene::Scene;
@@ -21,7 +20,7 @@ use whitewater_sim::trace::{Keep, What};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::SYSTEMS;
 use whitewater_systems::bugs::{BUGS, find};
-use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
+use whitewater_systems::whitewater::HONEST_AFTER;
 
 /// The story of the paper's figure 8, from (c) on; n1 to n5 are S1 to S5.
 const FIGURE_8: &[&str] = &[
@@ -50,25 +49,25 @@ pub(crate) fn told(scenario: &Scenario, bug: Option<&str>, seed: u64) -> (Verdic
     filmed(&batch, seed, &Settings::default()).expect("it runs")
 }
 
-/// The first run of a bug's campaign from its seed on that fails.
-pub(crate) fn first(bug: &str, seed: u64) -> (Verdict, Story) {
-    let campaign = scenario(&format!("campaign/{}", find(bug).expect("it is planted").campaign()));
-    let mut runs = (seed..seed + 50).map(|seed| told(&campaign, Some(bug), seed));
-    runs.find(|(verdict, _)| verdict.outcome() != Outcome::Held)
-        .unwrap_or_else(|| panic!("{bug} is not found"))
-}
-
-/// The same run, with its story held against the steps that the mistake has changed.
-pub(crate) fn weighed(bug: &str, seed: u64) -> Weighed {
+/// The first failing run of a bug's campaign from its seed on, and the steps that the bug changed.
+fn first(bug: &str, seed: u64) -> (Verdict, Story, Vec<At>) {
     let campaign = scenario(&format!("campaign/{}", find(bug).expect("it is planted").campaign()));
     let mut runner = (SYSTEMS[0].runner)();
-    let mut runs = (seed..seed + 50).filter_map(|seed| {
+    let mut plans = (seed..seed + 50).map(|seed| {
         let mut plan = campaign.plan(seed);
         plan.system.bug = Some(bug.to_owned());
-        let honesty = Honesty { after: HONEST_AFTER, at: HONEST_IN };
-        weigh(runner.as_mut(), &plan, honesty).expect("it runs")
+        plan
     });
-    runs.next().unwrap_or_else(|| panic!("{bug} is not found"))
+    // Recording is much slower than running, so only the failing run is recorded.
+    let quick = Settings { keep: Keep::Nothing, ..Settings::default() };
+    let failing =
+        plans.find(|plan| runner.run(plan.clone(), &quick).expect("it runs").outcome() != Outcome::Held);
+    let mut plan = failing.unwrap_or_else(|| panic!("{bug} is not found"));
+    plan.system.options.insert(HONEST_AFTER.to_owned(), u32::MAX.into());
+    let settings = Settings { history: true, ..Settings::default() };
+    let (verdict, film) = film(runner.as_mut(), plan, &settings).expect("it runs");
+    let story = why(&film, &verdict);
+    (verdict, story, film.mistakes().to_vec())
 }
 
 /// What a reader sees of a story, without times.
@@ -86,10 +85,12 @@ fn breaks(story: &Story, section: &str) -> bool {
     story.lines.iter().any(|line| line.broken && line.section == section)
 }
 
-/// Every line agrees with the trace, and none repeats another or joins the facts.
-pub(crate) fn assert_consistent(name: &str, verdict: &Verdict, story: &Story) {
+/// Every line agrees with the trace, and none repeats another or joins the facts. Returns the number of
+/// verified claims.
+pub(crate) fn assert_consistent(name: &str, verdict: &Verdict, story: &Story) -> usize {
     let context = format!("{name}, seed {}:\n{}", verdict.seed, text(story).join("\n"));
-    crate::why_facts::verify(&verdict.trace, story).unwrap_or_else(|error| panic!("{error}: {context}"));
+    let claims =
+        crate::why_facts::verify(&verdict.trace, story).unwrap_or_else(|error| panic!("{error}: {context}"));
     for (row, line) in story.lines.iter().enumerate() {
         let is_traced =
             verdict.trace.iter().any(|record| record.step == line.at.step && record.time <= line.at.time);
@@ -104,6 +105,7 @@ pub(crate) fn assert_consistent(name: &str, verdict: &Verdict, story: &Story) {
             assert!(!joins, "row {row} only joins the facts: {context}");
         }
     }
+    claims
 }
 
 #[test]
@@ -142,8 +144,15 @@ fn every_bug_has_a_story_of_the_rule_that_it_breaks() {
     let names: Vec<&str> = SEEDS.iter().map(|(name, _)| *name).collect();
     assert_eq!(names, BUGS.iter().map(|bug| bug.name).collect::<Vec<_>>());
     let check = |(name, seed): &(&str, u64)| {
-        let (verdict, story) = first(name, *seed);
+        let (verdict, story, faulty) = first(name, *seed);
         let told = text(&story).join("\n");
+        for Line { at, .. } in story.lines.iter().filter(|line| line.broken) {
+            let is_faulty = faulty.iter().any(|it| (it.step, it.node) == (at.step, at.node));
+            assert!(is_faulty, "{name}: step {} is correct\n{told}", at.step);
+        }
+        for (_, cause) in CAUSES.iter().filter(|(bug, _)| bug == name) {
+            assert!(told.contains(cause), "{name}: no `{cause}`\n{told}");
+        }
         let lines = story.lines.len();
         assert!((2..=LONGEST).contains(&lines), "{name}, seed {}: {lines} lines\n{told}", verdict.seed);
         let exists = |line: &Line| line.at.step <= verdict.steps && line.at.node.0 < verdict.nodes;

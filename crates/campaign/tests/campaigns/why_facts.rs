@@ -71,6 +71,15 @@ const RULES: &[Rule] = &[
     (" crashes", |c| c.does(|r| r.what == What::Crashed && c.age(r) == 0)),
     ("loses # unsynced", |c| c.does(|r| r.what == What::Crashed && r.b == c.number(0))),
     ("is wiped", |c| c.does(|r| r.what == What::Disk(DiskState::Wiped) && c.age(r) == 0)),
+    ("disk is replaced", |c| c.does(|r| r.what == What::Disk(DiskState::Wiped) && c.age(r) == 0)),
+    ("hearing from no other node for #ms", |c| {
+        !c.so_far().any(|r| {
+            is_arrival(r)
+                && r.event().message().is_some()
+                && r.step < c.line.at.step
+                && c.age(r) < u64::from(c.number(0)) / 2
+        })
+    }),
     ("is paused", |c| c.does(|r| r.what == What::Paused && c.age(r) == 0)),
     ("a partition isolates @", |c| {
         c.does(|r| matches!(r.what, What::Partitioned(_)) && r.a.trailing_zeros() + 1 == c.number(0))

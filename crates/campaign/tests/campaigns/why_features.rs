@@ -1,8 +1,6 @@
 //! Explanations of failures that involve membership changes, reads, transfers, pre-votes and wipes.
 
-use crate::mistakes::SEEDS;
-use crate::why::{assert_consistent, first, made_up, scenario, text, told};
-use crate::why_facts::verify;
+use crate::why::{assert_consistent, made_up, scenario, text, told};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
@@ -26,35 +24,6 @@ fn the_correct_node_is_never_blamed() {
 }
 
 #[test]
-fn a_step_is_blamed_and_the_text_names_the_cause() {
-    let table = [
-        ("snapshot-without-members", "yields an empty configuration"),
-        ("uses-members-when-applied", "is not using the latest configuration"),
-        ("changes-twice-at-once", "before the previous configuration"),
-        ("counts-new-voters-only", "old voters"),
-        ("counts-learners", "not voting"),
-        ("match-from-log-end", "which does not cover entry"),
-        ("old-answers-confirm", "after sending the last message that a quorum answered"),
-        ("lease-ignores-drift", "last hears from a quorum"),
-        ("lease-outlives-transfer", "sends TimeoutNow"),
-        ("confirms-anybody", "although it is in term"),
-        ("learners-confirm-reads", "not voting"),
-        ("late-pre-vote-starts-election", "starts a pre-vote"),
-        ("change-done-before-commit", "as complete"),
-        ("inherited-joint-stays", "never appends the final configuration"),
-    ];
-    let wrong = table.into_iter().filter_map(|(bug, cause)| {
-        let (_, seed) = SEEDS.iter().find(|(name, _)| *name == bug).expect("the bug has a seed");
-        let (_, story) = first(bug, *seed);
-        let text = text(&story).join("\n");
-        let blames = story.lines.iter().any(|line| line.broken);
-        (!blames || !text.contains(cause)).then(|| format!("{bug}:\n{text}\n"))
-    });
-    let wrong: String = wrong.collect();
-    assert!(wrong.is_empty(), "{wrong}");
-}
-
-#[test]
 fn facts_agree_with_the_trace_when_features_combine() {
     let campaign = scenario("campaign/combined");
     let bugs = [
@@ -68,8 +37,7 @@ fn facts_agree_with_the_trace_when_features_combine() {
     let mut claims = 0;
     for (bug, seed) in bugs.into_iter().cycle().zip(1..=60) {
         let (verdict, story) = told(&campaign, Some(bug), seed);
-        assert_consistent(bug, &verdict, &story);
-        claims += verify(&verdict.trace, &story).unwrap_or(0);
+        claims += assert_consistent(bug, &verdict, &story);
     }
     assert!(claims >= 50, "only {claims} claims were verified");
 }

@@ -44,7 +44,7 @@ impl fmt::Display for Evidence {
                 "{node} is still leader of term {term} after {} without hearing from a quorum (heard \
                  from {}); its CheckQuorum limit is {}",
                 Milliseconds(waited),
-                if since == 0 { "no peer".to_owned() } else { Members(since).to_string() },
+                if since == 0 { "none of the voters it needs".to_owned() } else { Members(since).to_string() },
                 Milliseconds(promised)
             ),
             Voted { candidate, term } => write!(f, "{node} voted for {candidate} in term {term}"),
@@ -157,8 +157,8 @@ impl fmt::Display for Evidence {
             }
             ReadTooOld { command, operation, done, read_at } => write!(
                 f,
-                "stale read: {command} ({operation}) completed at index {done} before the read began; \
-                 the read was served at index {read_at}"
+                "stale read: the read was served at index {read_at}, but began after {command} \
+                 ({operation}) completed at index {done}"
             ),
             KeyIs { key, value, index } => write!(
                 f,
@@ -306,7 +306,7 @@ impl fmt::Display for Evidence {
 
             ServedUnconfirmed { command, nodes, members } => write!(
                 f,
-                "{node} served read {command}, but only {} had confirmed its leadership since the read \
+                "{node} served read {command}, but only {} had confirmed the leader since the read \
                  began, not a quorum of {members}",
                 Members(nodes)
             ),

@@ -40,8 +40,8 @@ fn linearizability_a_read_that_is_too_old() {
     assert_eq!(
         texts(finding),
         [
-            "stale read: c1#1 (put k2 = c1#1) completed at index 1 before the read began; the read was \
-             served at index 0",
+            "stale read: the read was served at index 0, but began after c1#1 (put k2 = c1#1) \
+             completed at index 1",
             "c2#1 (get k2) returned 0 from n3"
         ]
     );
@@ -76,7 +76,8 @@ fn linearizability_a_read_behind_another_read() {
     let finding = bench.assert_only(Property::Linearizability);
     assert_eq!(
         texts(finding)[0],
-        "stale read: c2#1 (get k2) completed at index 1 before the read began; the read was served at index 0"
+        "stale read: the read was served at index 0, but began after c2#1 (get k2) \
+             completed at index 1"
     );
 }
 
@@ -92,8 +93,8 @@ fn log_order_a_read_that_is_too_old_for_the_log_and_right_for_its_key() {
     assert_eq!(
         texts(finding),
         [
-            "stale read: c1#2 (put k3 = c1#2) completed at index 2 before the read began; the read was \
-             served at index 1",
+            "stale read: the read was served at index 1, but began after c1#2 (put k3 = c1#2) \
+             completed at index 2",
             "c2#1 (get k2) returned c1#1 from n3"
         ]
     );

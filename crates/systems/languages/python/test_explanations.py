@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from raft import Raft
-from whitewater import play
+from whitewater import Entry, Members, play
 
 MARK = "misbehaves"
 
@@ -33,6 +33,7 @@ class Extended(Raft):
         self.requests: list[tuple[int, str, int]] = []
         self.reads: list[tuple[str, int]] = []
         self.is_polling = False
+        self.newest_read = ""
         super().started()
 
     def request(self, command: str, read_only: bool) -> None:
@@ -41,6 +42,7 @@ class Extended(Raft):
         elif not read_only or self.leader in (None, self.id):
             super().request(command, read_only)
         elif self.leader and not bug("read-not-forwarded"):
+            self.newest_read = command
             self.send(self.leader, "ReadIndex", command=command)
 
     def transfer(self, to: int) -> None:
@@ -54,9 +56,18 @@ class Extended(Raft):
             super().timer(timer)
             return
         self.is_polling, self.leader = True, None
+        if bug("pre-vote-clears-vote"):
+            self.vote = None
         self.set_election_timer()
         for peer in self.peers:
-            self.send(peer, "PreVote")
+            if not bug("pre-vote-not-sent"):
+                self.send(peer, "PreVote")
+
+    def send_entries(self, peer: int) -> None:
+        super().send_entries(peer)
+        if self.next_index[peer] <= self.snapshot.last_index and bug("snapshot-assumed-delivered"):
+            self.match_index[peer] = self.snapshot.last_index
+            self.next_index[peer] = self.snapshot.last_index + 1
 
     def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
         if kind == "request_vote" and bug("vote-ignored"):
@@ -69,6 +80,8 @@ class Extended(Raft):
             self.reject(sender, 0)
             return
         if kind == "PreVote":
+            if self.term > 0 and bug("pre-vote-clears-vote"):
+                self.write(term=self.term, vote=self.vote)
             self.sync()
             self.send(sender, "PreVoteReply", granted=self.leader is None and not bug("pre-vote-denied"))
             return
@@ -79,10 +92,16 @@ class Extended(Raft):
         elif kind == "TimeoutNow" and not bug("timeout-now-ignored"):
             self.stand_for_election()
         elif kind == "ReadIndex" and not bug("read-dropped"):
-            self.requests.append((sender, fields["command"], self.commit_index))
+            self.send(sender, "Ping", command=fields["command"], index=self.commit_index)
+        elif kind == "Ping":
+            self.send(sender, "Pong", **fields)
+        elif kind == "Pong":
+            self.requests.append((sender, fields["command"], fields["index"]))
         elif kind == "ReadIndexReply" and not bug("read-index-ignored"):
             is_early = self.leader == 1 and bug("follower-does-not-wait")
             self.reads.append((fields["command"], 0 if is_early else fields["index"]))
+            if self.newest_read != fields["command"] and bug("read-index-shared"):
+                self.reads.append((self.newest_read, fields["index"]))
         self.serve()
 
     def serve(self) -> None:
@@ -92,6 +111,63 @@ class Extended(Raft):
             self.send(follower, "ReadIndexReply", command=command, index=index)
         while self.reads and self.reads[0][1] <= self.last_applied:
             self.answer(self.reads.pop(0)[0])
+
+
+class Reconfigurable(Raft):
+    """Adds changes to the membership of n3 and n4. It is always faulty: each scenario triggers one bug."""
+
+    def started(self) -> None:
+        self.members = {"voters": [1, 2, 3]}
+        self.is_transferring, self.strict_lease = False, True
+        if bug("members-learner-heard"):
+            self.leads_unheard = self.election_timeout[1]
+        elif self.options.get("lease_reads"):
+            self.leads_unheard = 10 * self.election_timeout[1]
+        super().started()
+
+    def replace_from(self, index: int, entries: list[Entry]) -> None:
+        super().replace_from(index, entries)
+        for entry in entries:
+            self.members = entry.members or self.members
+
+    def timer(self, timer: str | int) -> None:
+        if self.id == 1:
+            super().timer(timer)
+        else:
+            self.set_election_timer()
+
+    def count_copies(self) -> None:
+        before = self.commit_index
+        self.commit(self.match_index[2])
+        for entry in self.log[before + 1 : self.commit_index + 1]:
+            if entry.members:
+                self.members_changed(entry.members)
+
+    def change_members(self, members: Members) -> None:
+        if self.role != "leader" or self.commit_index < self.last_index():
+            self.change_refused()
+            return
+        self.replace_from(self.last_index() + 1, [Entry(self.term, None, members)])
+        self.send_to_all()
+
+    def transfer(self, to: int) -> None:
+        self.is_transferring = bug("members-target-removed")
+        if not self.is_transferring:
+            self.send(to, "TimeoutNow")
+            self.transferred(to, "gave_up")
+
+    def request(self, command: str, read_only: bool) -> None:
+        if self.is_transferring:
+            self.refuse(command)
+        elif read_only and self.role == "leader" and not bug("members-stale-match"):
+            self.answer(command)
+        else:
+            super().request(command, read_only)
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        super().message(sender, kind, term, fields)
+        if kind == "TimeoutNow" and bug("members-learner-elected"):
+            self.stand_for_election()
 
 
 def at(millis: int, action: str, **fields: object) -> dict[str, object]:
@@ -117,21 +193,50 @@ CASES = {
     "clients-rejected": [],
     "snapshot-ignored": LAGGING,
     "snapshot-rejected": LAGGING,
+    "snapshot-assumed-delivered": LAGGING,
+    "pre-vote-not-sent": [],
+}
+LEARNER = [at(40, "add", node="n4", learner=True)]
+NO_QUORUM = [*LEARNER, {**at(80, "cut_quorum", node="n1"), "for": "500ms"}]
+LEADER_READ = [at(500, "request", node="n1", client=2, what={"get": 0})]
+SLOW_READ = [at(61, "request", node="n3", client=3, what={"get": 0}), at(64, "delay", to="n3", takes="30ms")]
+# For each bug: a timeline, text that the explanation must contain, and text that it must not.
+WORDING = {
+    "read-index-shared": (SLOW_READ + READ, "which was sent before the read arrived", "locally"),
+    "pre-vote-clears-vote": (
+        [at(80, "timeout", node="n2"), at(90, "timeout", node="n3")],
+        "n2 starts a pre-vote, which must not clear its vote for n1",
+        "n2 persists term",
+    ),
+    "members-learner-heard": (NO_QUORUM, "hearing from only n4", "no other node"),
+    "members-learner-elected": ([*LEARNER, at(80, "transfer", to="n4")], "n4 is a learner", "removal"),
+    "members-unconfirmed-read": (NO_QUORUM + LEADER_READ, "without confirming its leadership", "hears from n4"),
+    "members-lease-expired": (NO_QUORUM + LEADER_READ, "hears from n4 again", "confirmations"),
+    "members-lease-after-transfer": (TRANSFER + LEADER_READ, "aborts the transfer to n2", "locally"),
+    "members-stale-match": ([at(80, "replace_disk", node="n3")], "n1 adds n3 again", "n4 is not a voter"),
+    "members-target-removed": (
+        [at(80, "transfer", to="n3"), at(90, "remove", node="n3")],
+        "removes transfer target n3",
+        "is not a voter",
+    ),
 }
 
 
 def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
+    options = {"read_index": 1, "snapshot_every": int(name.startswith("snapshot"))}
+    if name.startswith("members"):
+        options.update(members=3, lease_reads=int("lease" in name))
     scenario = {
         "version": 1,
         "name": name,
         "about": "Triggers one bug.",
-        "nodes": 3,
+        "nodes": 4 if "members" in options else 3,
         "seed": 1,
-        "run_for": "200ms",
+        "run_for": "600ms" if name in WORDING else "200ms",
         "network": {"latency": "1ms"},
         "disk": {"sync": "100us"},
-        "system": {"program": {"read_index": 1, "snapshot_every": int(name.startswith("snapshot"))}},
-        "timeline": WRITE + CASES[name],
+        "system": {"program": options},
+        "timeline": WRITE + (WORDING[name][0] if name in WORDING else CASES[name]),
     }
     (folder / "case.json").write_text(json.dumps(scenario))
     program = shlex.join([sys.executable, str(Path(__file__).resolve()), "--bug", name])
@@ -140,6 +245,13 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
         arguments = [str(whitewater), *command, "case.json", "--program", program]
         return subprocess.run(arguments, cwd=folder, stdout=subprocess.PIPE, check=False).stdout
 
+    if name in WORDING:
+        _, required, forbidden = WORDING[name]
+        text = "\n".join(line["text"] for line in json.loads(run("why", "--format", "json"))["why"])
+        if required in text and forbidden not in text:
+            return True
+        print(f"{name} must say `{required}` and not `{forbidden}`:\n{text}")
+        return False
     events = map(json.loads, run("export", "ndjson").splitlines())
     marked = {event["step"] for event in events if MARK in event.get("log_lines", [])}
     blamed = {line["step"] for line in json.loads(run("why", "--format", "json"))["why"] if line["broken"]}
@@ -151,10 +263,13 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
 
 def main() -> None:
     if sys.argv[1] == "--bug":
-        play(Extended, options=["read_index", "snapshot_every"])
+        node = Reconfigurable if sys.argv[2].startswith("members") else Extended
+        options = ["read_index", "snapshot_every", "members", "lease_reads"]
+        play(node, options=options, leases="lease" in sys.argv[2])
         return
     with tempfile.TemporaryDirectory() as folder:
-        wrong = [name for name in CASES if not is_explained(Path(sys.argv[1]).resolve(), name, Path(folder))]
+        names = [*CASES, *WORDING]
+        wrong = [name for name in names if not is_explained(Path(sys.argv[1]).resolve(), name, Path(folder))]
     assert not wrong, wrong
 
 

@@ -1,7 +1,7 @@
 //! Explains what made a node start an election: a leadership transfer (thesis §3.10) or a pre-vote (§9.6).
 
 use crate::recording::tape::{is_granted, receives, sends};
-use crate::why::format::{millis, occasion};
+use crate::why::format::{millis, occasion, whom};
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
@@ -43,6 +43,30 @@ impl Slice<'_> {
         let (began, _) = own(0).rfind(|(_, record)| sends(record, "PreVote"))?;
         let grants = own(began).filter(|(_, record)| receives(record, "PreVoteReply") && is_granted(record));
         Some((began, grants.fold(node.bit(), |set, (_, record)| set | record.peer.bit())))
+    }
+
+    /// The step at this position writes `term` without a vote. Returns true, and explains it, if that erases a
+    /// vote and the node has started a pre-vote since its last write. The vote in memory is not observed, so
+    /// either step may have cleared it, and neither is blamed.
+    pub(in crate::why) fn erased_vote(&mut self, place: usize, term: Term) -> bool {
+        let (event, before) = (self.record(place), self.film.before(place));
+        let (node, frame) = (event.node, self.film.frame(event.node, before));
+        let Some(vote) = frame.stored_vote.filter(|_| frame.stored_term == term) else { return false };
+        let wrote = self.last_record(node, What::Wrote, 0, place);
+        let since = wrote.max(self.last_record(node, What::Started, 0, place)).unwrap_or(0);
+        let began = self.records(since, place).find(|(_, it)| it.node == node && sends(it, "PreVote"));
+        let Some((began, round)) = began else { return false };
+        let vote = format!("its vote for {} in term {term}", whom(node, vote));
+        let text = format!("{node} starts a pre-vote, which must not clear {vote}");
+        self.tell_of(200, began, "thesis §9.6", (Topic::Vote, text));
+        let text = format!(
+            "{node} erases {vote} from disk{}; this is its first write since step {}, so it may have \
+             cleared the vote there",
+            occasion(event),
+            round.step
+        );
+        self.tell_of(200, place, "§5.2", (Topic::Vote, text));
+        true
     }
 
     /// The last message that a node received from the leader of a term before a position.

@@ -34,7 +34,9 @@ impl Slice<'_> {
         let Some((section, topic, text)) = blame else { return false };
         if self.foreign_chunk(evidence) {
             self.tell_of(200, place, section, (topic, text));
-        } else if self.lines_of(event.step).all(|told| !told.line.broken) {
+        } else if self.lines_of(event.step).all(|told| !told.line.broken)
+            && !(topic == Topic::Read && self.blames_read_index(event.node))
+        {
             self.accuse_at(place, section, (topic, text));
         }
         true
@@ -168,12 +170,15 @@ impl Slice<'_> {
         };
         let (command, section, reason) = match says {
             ServedUnconfirmed { command, nodes, members } => {
-                (command, "§8", format!("with confirmation from {}", backers(nodes, members)))
+                (command, self.read_section(), format!("with confirmation from {}", backers(nodes, members)))
             }
             ServedWithoutLease { command, nodes, members } => (
                 command,
                 "thesis §6.4.1",
-                format!("on a lease that by now binds {}", backers(nodes, members)),
+                format!(
+                    "without a valid lease, which needs recent replies from a quorum: it has {}",
+                    backers(nodes, members)
+                ),
             ),
             ServedAfterTimeoutNow { command } => {
                 (command, "thesis §6.4.1", format!("with no quorum check, although {other}"))

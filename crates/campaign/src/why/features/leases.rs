@@ -7,8 +7,10 @@ use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{NodeId, Term};
+use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::scene::Leases;
-use whitewater_sim::trace::What;
+use whitewater_sim::trace::{Record, What};
+use whitewater_sim::words::Transferred;
 
 const SECTION: &str = "thesis §6.4.1";
 
@@ -17,7 +19,11 @@ impl Slice<'_> {
     pub(in crate::why) fn unconfirmed(&mut self, place: usize, renewed: Option<usize>, text: &str) {
         let with = |rest: &str| (Topic::Read, format!("{text} {rest}"));
         if self.film.leases() == Leases::Off {
-            return self.accuse_at(place, "§8", with("without confirming its leadership with a quorum"));
+            return self.accuse_at(
+                place,
+                self.read_section(),
+                with("without confirming its leadership with a quorum"),
+            );
         }
         self.timed = true;
         let read = self.record(place);
@@ -26,7 +32,10 @@ impl Slice<'_> {
         let transfer = self.records(0, place).rfind(|(_, record)| {
             (record.node, Term::from(record.term)) == (read.node, term) && sends(record, "TimeoutNow")
         });
-        transfer.into_iter().for_each(|(sent, _)| self.timeout_now(122, sent));
+        if let Some((sent, _)) = transfer {
+            self.timeout_now(122, sent);
+            self.aborted_transfer(sent, place);
+        }
         let Some((successor, next)) = self.successor(term, place) else { return };
         self.ask(Claim::Led(successor, next));
         if transfer.is_some() {
@@ -55,6 +64,20 @@ impl Slice<'_> {
             )
         });
         self.accuse_at(place, SECTION, with(&format!("with no quorum check, {rest}")));
+    }
+
+    /// Adds the step in which a leader gave up the transfer for which it `sent` a TimeoutNow.
+    fn aborted_transfer(&mut self, sent: usize, until: usize) {
+        let Record { node, peer: to, .. } = *self.record(sent);
+        let aborts = TraceEvent::TransferEnded { to, outcome: Transferred::GaveUp };
+        if let Some((place, _)) =
+            self.records(sent, until).find(|(_, it)| it.node == node && it.event() == aborts)
+        {
+            let text = format!(
+                "{node} aborts the transfer to {to}, but cannot know whether its TimeoutNow will still arrive"
+            );
+            self.tell_of(124, place, SECTION, text);
+        }
     }
 
     /// The first leader of a later term before a position, with its term.

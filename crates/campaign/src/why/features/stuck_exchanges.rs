@@ -4,7 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::reel::Frame;
 use crate::recording::tape::{is_granted, is_sent, receives, sends};
-use crate::why::format::{end, message, occasion};
+use crate::why::format::{end, message, nodes, occasion, votes};
 use crate::why::slice::{Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
@@ -26,6 +26,7 @@ impl Slice<'_> {
             Self::endless_snapshot,
             Self::unused_quorum,
             Self::denied_pre_votes,
+            Self::unasked_voters,
             Self::forgotten_member,
             Self::rejected_clients,
         ];
@@ -72,6 +73,50 @@ impl Slice<'_> {
                     self.in_use(node, first)
                 );
                 return self.accuse_at(first, "figure 2", text);
+            }
+        }
+    }
+
+    /// A voter that times out must ask enough voters to win, in both halves of a joint configuration (§6).
+    fn unasked_voters(&mut self, node: NodeId, since: usize) {
+        let (film, last) = (self.film, self.film.moments().len() - 1);
+        let Frame { members, last_applied, commit_index, .. } = film.frame(node, last);
+        let Some(adopted) = film.reel(node).since(last, |it| it.up && it.members == members) else { return };
+        let own =
+            || self.records(since.max(film.noted(adopted)), usize::MAX).filter(|(_, it)| it.node == node);
+        // Some designs do not campaign while committed entries are unapplied.
+        if !votes(members, node) || last_applied < commit_index {
+            return;
+        }
+        let working = self.all().filter(|it| film.frame(*it, last).up && votes(members, *it));
+        let working = working.fold(0, |set, voter| set | voter.bit());
+        let rounds_of = |name| own().filter(|(_, it)| sends(it, name)).map(|(at, _)| at).collect::<Vec<_>>();
+        let is_silent = |step| !film.tape().of_step(step).any(|(_, it)| is_sent(it));
+        let timeouts = own().rev().filter(|(_, it)| it.what == What::ElectionTimeout);
+        let mut silent: Vec<usize> =
+            timeouts.take_while(|(_, it)| is_silent(it.step)).map(|(at, _)| at).collect();
+        silent.reverse();
+        for (places, request) in [
+            (rounds_of("PreVote"), "PreVote"),
+            (rounds_of("RequestVote"), "RequestVote"),
+            (silent, "PreVote or RequestVote"),
+        ] {
+            let Some(first) = self.repeated(&places) else { continue };
+            let sent =
+                own().filter(|(at, it)| *at >= first && request.split(" or ").any(|name| sends(it, name)));
+            let asked = sent.fold(node.bit(), |set, (_, it)| set | it.peer.bit());
+            if members.has_quorum(working)
+                && !members.has_quorum(asked & working)
+                && self.is_leaderless(film.before(first))
+            {
+                let text = format!(
+                    "{node} sends no {request} to {}{}, or later, so it cannot reach a quorum of {}",
+                    nodes(working & !asked),
+                    self.trigger(node, film.end_of(self.record(first).step, node)),
+                    self.in_use(node, first)
+                );
+                let section = if members.is_joint() { "§6" } else { "§5.2" };
+                return self.accuse_at(first, section, (Topic::Vote, text));
             }
         }
     }
@@ -250,7 +295,7 @@ impl Slice<'_> {
             let responds = self.records(tape.sender(first)?, sent).any(|(_, reply)| {
                 (reply.node, reply.peer) == (leader, node)
                     && matches!(reply.what, What::Received(_))
-                    && tape.event(reply.cause).is_some_and(|(_, event)| receives(event, "InstallSnapshot"))
+                    && tape.event(reply.cause).and_then(|(_, it)| chunk(it)).is_some_and(|it| it.0 == index)
             });
             return (responds && !is_installed).then_some((sent, text));
         }

@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::tape::{receives, sends};
-use crate::why::format::{asked, kind, members, occasion};
+use crate::why::format::{asked, kind, members, occasion, votes};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
@@ -54,7 +54,7 @@ impl Slice<'_> {
     }
 
     /// Adds the line for the administrator's request at this position.
-    pub(super) fn admin_request(&mut self, place: usize) {
+    pub(in crate::why) fn admin_request(&mut self, place: usize) {
         let record = self.record(place);
         if let Some(asked) = asked(record) {
             self.tell_of(215, place, "", (Topic::Start, format!("{} is {asked}", record.node)));
@@ -143,6 +143,7 @@ impl Slice<'_> {
         let refusal = Administered::TransferEnded(Transferred::Refused);
         let Some(place) = self.open_request(Administered::TransferAsked, refusal, since) else { return };
         let Record { node: leader, peer: target, .. } = *self.record(place);
+        self.removed_target(place);
         let later = self.records(place, usize::MAX);
         let mut orders = later.filter(|(_, record)| record.peer == leader && receives(record, "TimeoutNow"));
         if let Some((arrival, _)) = orders.next() {
@@ -154,6 +155,19 @@ impl Slice<'_> {
         } else if let Some(ready) = self.caught_up(target, place, last_index) {
             let text = format!("{leader} sends no TimeoutNow, although {target} has acked its whole log");
             self.accuse_at(ready, TRANSFER, text);
+        }
+    }
+
+    /// Adds the step in which the target of the transfer requested at this position stopped being a voter.
+    pub(in crate::why) fn removed_target(&mut self, request: usize) {
+        let Record { node, peer, .. } = *self.record(request);
+        let (film, before) = (self.film, self.film.before(request));
+        let is_voter = |moment| votes(film.frame(node, moment).members, peer);
+        let removed = self.steps_of(node).find(|moment| *moment > before && !is_voter(*moment));
+        if let Some(moment) = removed.filter(|_| is_voter(before)) {
+            let used = self.sourced(node, film.frame(node, moment).members, moment);
+            let text = format!("{node} removes transfer target {peer} from the voters: it adopts {used}");
+            self.tell(214, node, moment, TRANSFER, (Topic::Configuration, text));
         }
     }
 
