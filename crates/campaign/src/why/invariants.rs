@@ -32,12 +32,6 @@ impl Slice<'_> {
             return;
         }
         let Some((place, _)) = self.film.tape().event(at.step) else { return };
-        if let Some(Statement::Changed(Changed::HardState { term, vote: None })) =
-            evidence.last().map(|it| it.says)
-            && self.erased_vote(place, term)
-        {
-            return;
-        }
         let section = finding.property.section();
         // A node alone is responsible for these. Other violations may result from what other nodes did.
         let own = self

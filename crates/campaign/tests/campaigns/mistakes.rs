@@ -111,7 +111,7 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("skips-previous-check", 1),
     ("skips-replay", 1),
     ("snapshot-covers-unapplied", 1),
-    ("snapshot-starts-over", 47),
+    ("snapshot-starts-over", 319),
     ("snapshot-without-members", 1),
     ("snapshot-without-sessions", 9),
     ("sync-covers-later-writes", 544),
@@ -151,7 +151,6 @@ pub(crate) const ELSEWHERE: &[(&str, &str)] = &[
     ("hands-over-before-the-answer+trusts-the-heir", "§5.4.1"),
     ("hands-over-to-a-laggard+trusts-the-heir", "§5.4.1"),
     ("ignores-higher-term-reply", "§5.1"),
-    ("learners-confirm-reads", "§8"),
     ("leaves-joint-early", "thesis §4.1"),
     ("match-from-log-end", "§5.3"),
     ("next-index-sinks", "figure 2"),
@@ -162,7 +161,7 @@ pub(crate) const ELSEWHERE: &[(&str, &str)] = &[
     ("refused-pre-vote-teaches-no-term", "§5.1"),
     ("sessions-expire-by-the-clock", "§8"),
     ("takes-as-many-as-it-sends", "figure 2"),
-    ("trusts-its-lease", "§8"),
+    ("trusts-its-lease", "thesis §6.4"),
 ];
 
 /// Bugs of which the story blames no step, because each step by itself is right. What is missing is a message, time,

@@ -204,7 +204,7 @@ SLOW_READ = [at(61, "request", node="n3", client=3, what={"get": 0}), at(64, "de
 WORDING = {
     "read-index-shared": (SLOW_READ + READ, "which was sent before the read arrived", "locally"),
     "pre-vote-clears-vote": (
-        [at(80, "timeout", node="n2"), at(90, "timeout", node="n3")],
+        [at(1, "drop", kind="append_entries", to="n2"), at(80, "timeout", node="n2"), at(90, "timeout", node="n3")],
         "n2 starts a pre-vote, which must not clear its vote for n1",
         "n2 persists term",
     ),
