@@ -281,6 +281,16 @@ impl Slice<'_> {
         }
     }
 
+    /// Returns true if a node's commitIndex rises within a few election timeouts after this position.
+    fn advances_soon(&self, node: NodeId, place: usize) -> bool {
+        let (film, now) = (self.film, self.film.before(place));
+        let commit = film.frame(node, now).commit_index;
+        let limit = self.record(place).time.saturating_add(film.patience().saturating_mul(REPEATS as u64));
+        film.reel(node)
+            .first(now, |it| it.commit_index > commit)
+            .is_some_and(|at| film.moments()[at].time <= limit)
+    }
+
     /// Compares two chunks that arrived in a row. Returns the step that kept the snapshot from advancing.
     fn wasted_chunk(&self, first: usize, second: usize) -> Option<(usize, String)> {
         let (tape, record) = (self.film.tape(), self.record(first));
@@ -291,13 +301,14 @@ impl Slice<'_> {
         if next_index != index {
             let text =
                 format!("{leader} sends {node} {again}, abandoning its unfinished snapshot at index {index}");
-            // A leader may start over for a follower that does not respond.
+            // A leader may start over for a follower that does not respond, or that reports having no chunks.
             let responds = self.records(tape.sender(first)?, sent).any(|(_, reply)| {
                 (reply.node, reply.peer) == (leader, node)
                     && matches!(reply.what, What::Received(_))
-                    && tape.event(reply.cause).and_then(|(_, it)| chunk(it)).is_some_and(|it| it.0 == index)
+                    && !matches!(reply.event().payload(), Some(Payload::Other { index: 1.., count: 0 }))
+                    && tape.event(reply.cause).is_some_and(|(_, event)| receives(event, "InstallSnapshot"))
             });
-            return (responds && !is_installed).then_some((sent, text));
+            return (responds && !is_installed && !self.advances_soon(node, sent)).then_some((sent, text));
         }
         let (arrival, reply) = self.records(first, sent).find(|(_, reply)| {
             (reply.node, reply.cause) == (leader, record.step) && matches!(reply.what, What::Received(_))
