@@ -111,7 +111,7 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("skips-previous-check", 1),
     ("skips-replay", 1),
     ("snapshot-covers-unapplied", 1),
-    ("snapshot-starts-over", 319),
+    ("snapshot-starts-over", 47),
     ("snapshot-without-members", 1),
     ("snapshot-without-sessions", 9),
     ("sync-covers-later-writes", 544),

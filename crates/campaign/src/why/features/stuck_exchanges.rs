@@ -299,20 +299,16 @@ impl Slice<'_> {
         let is_installed = self.film.frame(node, self.film.before(second)).commit_index >= index.into();
         let again = message(self.record(sent));
         if next_index != index {
+            let text =
+                format!("{leader} sends {node} {again}, abandoning its unfinished snapshot at index {index}");
             // A leader may start over for a follower that does not respond, or that reports having no chunks.
-            let (arrival, reply) = self.records(tape.sender(first)?, sent).rfind(|(_, reply)| {
+            let responds = self.records(tape.sender(first)?, sent).any(|(_, reply)| {
                 (reply.node, reply.peer) == (leader, node)
                     && matches!(reply.what, What::Received(_))
                     && !matches!(reply.event().payload(), Some(Payload::Other { index: 1.., count: 0 }))
                     && tape.event(reply.cause).is_some_and(|(_, event)| receives(event, "InstallSnapshot"))
-            })?;
-            let text = format!(
-                "{leader} receives {node}'s {}, yet abandons its unfinished snapshot at index {index}: \
-                 step {} sends {again}",
-                message(reply),
-                self.record(sent).step
-            );
-            return (!is_installed && !self.advances_soon(node, sent)).then_some((arrival, text));
+            });
+            return (responds && !is_installed && !self.advances_soon(node, sent)).then_some((sent, text));
         }
         let (arrival, reply) = self.records(first, sent).find(|(_, reply)| {
             (reply.node, reply.cause) == (leader, record.step) && matches!(reply.what, What::Received(_))
