@@ -168,7 +168,7 @@ fn the_page_counts_missed_bugs_and_smaller_samples() {
 fn of_a_bug_without_a_public_report_the_file_to_keep_says_so() {
     let unseen: Vec<Hunted> = zoo().into_iter().map(|one| Hunted { seen: &[], ..one }).collect();
     let text = markdown(&unseen, "whitewater zoo", (2, 1_000));
-    assert_eq!(text.matches("| §5.3 | none found |").count(), 3, "{text}");
+    assert_eq!(text.matches("| §5.3 | none known |").count(), 3, "{text}");
     assert!(text.contains("and 0 with a public report"), "{text}");
 }
 

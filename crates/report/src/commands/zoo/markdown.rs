@@ -142,7 +142,7 @@ fn control(result: &impl Row) -> [Cell; 4] {
 }
 
 fn description(one: &Hunted) -> [Cell; 4] {
-    let reports = if one.seen.is_empty() { "none found".to_owned() } else { one.seen.join(", ") };
+    let reports = if one.seen.is_empty() { "none known".to_owned() } else { one.seen.join(", ") };
     [
         ("bug", Left, one.name().to_owned()),
         ("description", Left, one.about.to_owned()),
