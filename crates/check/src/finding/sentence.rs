@@ -44,7 +44,11 @@ impl fmt::Display for Evidence {
                 "{node} is still leader of term {term} after {} without hearing from a quorum (heard \
                  from {}); its CheckQuorum limit is {}",
                 Milliseconds(waited),
-                if since == 0 { "none of the voters it needs".to_owned() } else { Members(since).to_string() },
+                if since == 0 {
+                    "none of the voters it needs".to_owned()
+                } else {
+                    Members(since).to_string()
+                },
                 Milliseconds(promised)
             ),
             Voted { candidate, term } => write!(f, "{node} voted for {candidate} in term {term}"),
