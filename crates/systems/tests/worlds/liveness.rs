@@ -93,3 +93,19 @@ fn correct_systems_do_not_stall_under_standing_interceptions() {
         }
     }
 }
+
+#[test]
+fn split_votes_on_a_slow_link_are_not_a_stall() {
+    let stalls = |limit: &str| {
+        let text = format!(
+            r#"{{ "version": 1, "name": "slow", "about": "Two distant voters.", "nodes": 2, "run_for": "1ms",
+                "election_timeout": ["150ms", "200ms"], {limit}
+                "network": {{ "latency": "1ms", "links": [{{ "to": "n2", "latency": "120ms" }}] }} }}"#
+        );
+        let scenario = Scenario::parse("slow.json", &text).unwrap();
+        let outcomes = (1..=200).map(|seed| run(scenario.plan(seed), &Settings::default()).outcome());
+        outcomes.filter(|outcome| *outcome != Outcome::Held).count()
+    };
+    assert!(stalls(r#""settle_within": "4s","#) > 0, "20 election timeouts are sometimes too few");
+    assert_eq!(stalls(""), 0);
+}

@@ -43,6 +43,10 @@ const PATIENCE: Nanos = 20;
 /// stands for election in terms that the others do not hear of, and its vote may be needed.
 const CHANGES: Nanos = 4;
 
+/// How many times the longest election timeout a stage may take if a round trip is longer than the range of
+/// election timeouts. Randomization then needs many rounds to break a split vote (§5.2, §9.3).
+const SPLIT_VOTE_PATIENCE: Nanos = 400;
+
 /// How long the client of the new request waits before it asks the next node, in nanoseconds.
 const PROBE: Nanos = 100_000_000;
 
@@ -214,10 +218,17 @@ impl<S: System> World<S> {
 
     /// How long a stage may take if the scenario does not say.
     pub(super) fn patience(&self) -> Nanos {
-        let round_trips = self.backlog().saturating_mul(2);
-        let backlog = round_trips.saturating_mul(self.environment.mean_round_trip());
-        let times = if self.roster.founders.is_some() { PATIENCE * CHANGES } else { PATIENCE };
-        self.plan.timing.election_timeout_max.saturating_mul(times).saturating_add(backlog)
+        let (timing, round_trip) = (&self.plan.timing, self.environment.mean_round_trip());
+        let backlog = self.backlog().saturating_mul(2).saturating_mul(round_trip);
+        let range = timing.election_timeout_max.saturating_sub(timing.election_timeout_min);
+        let times = if (1..round_trip).contains(&range) {
+            SPLIT_VOTE_PATIENCE
+        } else if self.roster.founders.is_some() {
+            PATIENCE * CHANGES
+        } else {
+            PATIENCE
+        };
+        timing.election_timeout_max.saturating_mul(times).saturating_add(backlog)
     }
 
     /// How much work may wait: the entries of the longest log, and the events in all inboxes.
