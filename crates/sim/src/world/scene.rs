@@ -18,6 +18,7 @@ use crate::world::World;
 use crate::world::watch::View;
 use std::fmt;
 use std::ops::ControlFlow;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use whitewater_check::finding::Findings;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress};
@@ -264,7 +265,9 @@ impl<R: Replica> Scene for View<'_, R> {
     }
 
     fn progress(&self, node: NodeId, peer: NodeId) -> Option<Progress> {
-        self.replicas[node.slot()].as_ref()?.progress(peer)
+        let replica = self.replicas[node.slot()].as_ref()?;
+        // The checks ask only about some peers. A panic over another one must not change an observed run.
+        catch_unwind(AssertUnwindSafe(|| replica.progress(peer))).ok()?
     }
 
     fn server(&self, node: NodeId) -> Server {
