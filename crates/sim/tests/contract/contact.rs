@@ -81,8 +81,8 @@ fn a_leader_that_leads_on_without_a_majority_breaks_its_promise() {
             (50, "n1, leader of term 1, last heard from n2"),
             (
                 180,
-                "n1 is still leader of term 1 after 130ms without hearing from a quorum (heard from no \
-                 peer); its CheckQuorum limit is 110ms"
+                "n1 is still leader of term 1 after 130ms without hearing from a quorum (heard from none of \
+                 the voters it needs); its CheckQuorum limit is 110ms"
             )
         ]
     );

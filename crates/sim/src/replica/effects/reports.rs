@@ -8,7 +8,8 @@ use whitewater_check::checks::TransferClaim;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Index, NodeId};
 
-impl<R: Replica> Effects<'_, R> {
+#[expect(clippy::elidable_lifetime_names, reason = "the listing of the released API has this name")]
+impl<'w, R: Replica> Effects<'w, R> {
     /// Reports that the node adds chunk `number` of `count`, counted from 1, to the snapshot that it is
     /// assembling. `last_index` identifies the snapshot that the chunk came from.
     ///
