@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_sim::administered::Administered;
-use whitewater_sim::decoded::{LinkState, Payload};
+use whitewater_sim::decoded::{LinkState, Payload, TraceEvent};
 use whitewater_sim::trace::{DiskState, Record, What};
 use whitewater_sim::words::Transferred;
 
@@ -234,6 +234,16 @@ impl Slice<'_> {
         }
     }
 
+    /// Returns true if the system may be waiting for a numbered timer, which a recording shows only once it
+    /// fires.
+    pub(super) fn may_await_numbered_timer(&self, since: Moment) -> bool {
+        let moments = self.film.moments();
+        let remaining =
+            moments.last().zip(moments.get(since)).map_or(0, |(last, then)| last.time - then.time);
+        let is_numbered = |record: &Record| matches!(record.event(), TraceEvent::Interval { timer: Some(_) });
+        remaining < self.film.patience() || self.records(0, usize::MAX).any(|(_, record)| is_numbered(record))
+    }
+
     /// A leader must send heartbeats to every node before an election timeout expires (§5.2, §5.6). Checks the last
     /// leader that did not, after this position of the trace.
     fn heartbeats(&mut self, since: usize) {
@@ -251,8 +261,13 @@ impl Slice<'_> {
             let led = film.end_of(record.step, leader);
             let timers = film.timers(leader, led);
             let next = timers.interval.map_or(0, |due| due.saturating_sub(record.time));
-            let idle = timers.interval.is_none() && timers.election.is_none();
-            if idle && !slow && film.frame(leader, led).role == Role::Leader {
+            // Some leaders start the timer only when a follower replies.
+            let idle = (led..film.moments().len())
+                .take_while(|moment| film.frame(leader, *moment).role == Role::Leader)
+                .map(|moment| film.timers(leader, moment))
+                .all(|timers| timers.interval.is_none() && timers.election.is_none());
+            let leads = film.frame(leader, led).role == Role::Leader;
+            if idle && leads && !slow && !self.may_await_numbered_timer(led) {
                 let text = (
                     Topic::Election,
                     format!("{leader} never starts its heartbeat timer as leader in term {term}"),

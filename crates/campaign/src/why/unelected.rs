@@ -141,6 +141,7 @@ impl Slice<'_> {
             .take_while(|moment| idle(*moment))
             .filter(|moment| film.event(node, *moment).is_some())
             .last()
+            .filter(|since| !self.may_await_numbered_timer(*since))
         else {
             return;
         };
