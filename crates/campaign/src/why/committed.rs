@@ -234,7 +234,12 @@ impl Slice<'_> {
     fn is_safe_anyway(&self, node: NodeId, moment: Moment, place: usize) -> bool {
         let Frame { commit_index: index, members: used, .. } = self.film.frame(node, moment);
         let has = |voter| self.film.stored(voter, index, moment) == self.film.entry(node, index, moment);
-        members(used.voters | used.outgoing).all(has)
+        // The check also reports a leader that did not know that every voter has the entry.
+        let is_reported = self.verdict.found().any(|finding| {
+            finding.property == Property::CommittedByTheRule
+                && self.film.end_of(finding.at.step, node) == moment
+        });
+        !is_reported && members(used.voters | used.outgoing).all(has)
             || self.all().any(|other| has(other) && self.highest_commit(other, place) >= index)
     }
 
