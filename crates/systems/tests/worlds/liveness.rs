@@ -109,3 +109,11 @@ fn split_votes_on_a_slow_link_are_not_a_stall() {
     assert!(stalls(r#""settle_within": "4s","#) > 0, "20 election timeouts are sometimes too few");
     assert_eq!(stalls(""), 0);
 }
+
+#[test]
+fn a_candidate_has_time_to_overtake_a_voter_with_an_old_configuration() {
+    let plan = load("campaign/combined.json").plan(35_727);
+    let hurried = Plan { settle_within: Some(80 * plan.timing.election_timeout_max), ..plan.clone() };
+    assert_eq!(run(hurried, &Settings::default()).settling, Settling::Stalled);
+    assert_eq!(run(plan, &Settings::default()).settling, Settling::Settled);
+}

@@ -43,8 +43,8 @@ const PATIENCE: Nanos = 20;
 /// stands for election in terms that the others do not hear of, and its vote may be needed.
 const CHANGES: Nanos = 4;
 
-/// How many times the longest election timeout a stage may take if a round trip is longer than the range of
-/// election timeouts. Randomization then needs many rounds to break a split vote (§5.2, §9.3).
+/// How many times the longest election timeout a stage may take if the range of election timeouts is narrow.
+/// Randomization then needs many rounds to break a split vote (§5.2, §9.3).
 const SPLIT_VOTE_PATIENCE: Nanos = 400;
 
 /// How long the client of the new request waits before it asks the next node, in nanoseconds.
@@ -221,9 +221,12 @@ impl<S: System> World<S> {
         let (timing, round_trip) = (&self.plan.timing, self.environment.mean_round_trip());
         let backlog = self.backlog().saturating_mul(2).saturating_mul(round_trip);
         let range = timing.election_timeout_max.saturating_sub(timing.election_timeout_min);
-        let times = if (1..round_trip).contains(&range) {
+        let has_changes = self.roster.founders.is_some();
+        // A candidate may have to gain a whole timeout on a voter whose configuration omits it.
+        let needed = round_trip.max(if has_changes { timing.election_timeout_max / 2 } else { 0 });
+        let times = if (1..needed).contains(&range) {
             SPLIT_VOTE_PATIENCE
-        } else if self.roster.founders.is_some() {
+        } else if has_changes {
             PATIENCE * CHANGES
         } else {
             PATIENCE
