@@ -1,6 +1,7 @@
 //! Nodes, commands, entries and messages, as the world has them and as the lines have them.
 
 use crate::program::errors::blame;
+use crate::program::link::cluster_size;
 use crate::program::protocol::{self, Members, Sent};
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
@@ -9,27 +10,36 @@ use whitewater_check::types::{Command, Entry, NodeId};
 use whitewater_sim::text::nodes_of;
 use whitewater_sim::words::{Snapshot, StateName};
 
+/// The commands of higher client numbers encode configurations.
+const MAX_CLIENT: u32 = 1 << 23;
+
 pub(super) fn shown(node: NodeId) -> u8 {
     node.0 + 1
 }
 
 pub(super) fn node(number: u8) -> NodeId {
-    NodeId(number.checked_sub(1).unwrap_or_else(|| blame("invalid node 0; node IDs start at 1".to_owned())))
+    let nodes = cluster_size();
+    if !(1..=nodes).contains(&number) {
+        blame(format!("invalid node {number}; node IDs start at 1, and the last in this cluster is {nodes}"));
+    }
+    NodeId(number - 1)
 }
 
 /// As traces show it: client 1 and its fifth request are `c1#5`.
 pub(super) fn command_shown(command: Command) -> String {
-    format!("c{}#{}", command.client(), command.serial())
+    format!("c{}#{}", command.client() + 1, command.serial())
 }
 
 pub(super) fn command(text: &str) -> Command {
     let parts = text.strip_prefix('c').and_then(|text| text.split_once('#'));
-    let numbers = parts.and_then(|(client, serial)| Some((client.parse().ok()?, serial.parse().ok()?)));
-    let known = numbers.filter(|(client, serial)| *client < 1 << 24 && (1..1 << 40).contains(serial));
+    let numbers =
+        parts.and_then(|(client, serial)| Some((client.parse::<u32>().ok()?, serial.parse().ok()?)));
+    let known = numbers.filter(|(client, serial)| *client <= MAX_CLIENT && (1..1 << 40).contains(serial));
     let (client, serial) = known.unwrap_or_else(|| {
         blame(format!("invalid command `{text}`; use the string from the `request` event unchanged"))
     });
-    Command::new(client, serial)
+    // Protocol 1 also allows `c0` for the first client.
+    Command::new(client.saturating_sub(1), serial)
 }
 
 pub(super) fn members_shown(members: Membership) -> Members {

@@ -1,10 +1,11 @@
 //! Says what is wrong with an answer: the place in it, what was expected, and what may have been meant.
 
-use crate::program::protocol::is_object;
+use crate::program::protocol::{Answer, is_object};
 use serde::Deserialize;
 use std::panic::resume_unwind;
 use whitewater_sim::culprit::Blame;
 use whitewater_sim::predicate::nearest;
+use whitewater_sim::scenario::steers;
 
 /// The longest part of a line that is quoted.
 pub(super) const QUOTED: usize = 200;
@@ -13,6 +14,26 @@ pub(super) const QUOTED: usize = 200;
 /// Rust, but without a place in this crate.
 pub(super) fn blame(why: String) -> ! {
     resume_unwind(Box::new(Blame(why)))
+}
+
+/// The start of the `panic` with which a client reports that it has interrupted a hung step.
+const HANG: &str = "TimeoutError: step took over";
+
+/// The failure message, if this response reports a hung step.
+pub(super) fn reported_hang(response: &str) -> Option<String> {
+    if !response.contains(HANG) {
+        return None;
+    }
+    let panic = serde_json::from_str::<Answer<'_>>(response).ok()?.panic?;
+    let rest = panic.strip_prefix(HANG)?;
+    let (time, traceback) = rest.split_at(rest.find('\n').unwrap_or(rest.len()));
+    let advice = "check for an endless loop, or raise --step-timeout";
+    Some(format!("step hangs: it took over{}\n        {advice}{traceback}", time.split(';').next()?))
+}
+
+/// The start of a program's text, with spaces in place of line breaks and other control characters.
+pub(super) fn single_line(text: &str) -> String {
+    text.chars().take(QUOTED).map(|c| if steers(c) { ' ' } else { c }).collect()
 }
 
 /// The message for an option that the program started by `command` does not declare.

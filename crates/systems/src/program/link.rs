@@ -3,7 +3,7 @@
 //! Each thread has a process of its own, which starts when it is first needed, and again after one has ended. How a process
 //! is started and watched is up to the command.
 
-use crate::program::errors::{QUOTED, blame, understood};
+use crate::program::errors::{QUOTED, blame, reported_hang, single_line, understood};
 use crate::program::protocol::{Hello, Line};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -70,6 +70,12 @@ pub fn declared_options() -> &'static [String] {
 thread_local! {
     static LINK: RefCell<Option<Link>> = const { RefCell::new(None) };
     static PAUSE: Cell<bool> = const { Cell::new(false) };
+    static CLUSTER_SIZE: Cell<u8> = const { Cell::new(0) };
+}
+
+/// The number of nodes in this thread's current run.
+pub(super) fn cluster_size() -> u8 {
+    CLUSTER_SIZE.get()
 }
 
 /// Makes this thread's program stop for a debugger before it handles its next event.
@@ -103,6 +109,9 @@ pub(super) fn ask<R: Replica, T>(
     effects: &mut Effects<'_, R>,
     with: impl FnOnce(&str, &mut BTreeMap<String, StateName>, &mut Effects<'_, R>) -> T,
 ) -> T {
+    if let Line::Start(start) = line {
+        CLUSTER_SIZE.set(start.voters);
+    }
     LINK.with_borrow_mut(|place| {
         let mut link = place.take().unwrap_or_else(|| {
             let launch = LAUNCH.get().expect("a program was named");
@@ -131,6 +140,10 @@ pub(super) fn ask<R: Replica, T>(
             effects.log(link.peer.log());
         }
         response.unwrap_or_else(|trouble| blame(trouble));
+        // The effects of an interrupted step depend on timing, and so does the state of its process.
+        if let Some(hang) = reported_hang(&link.answer) {
+            blame(hang);
+        }
         let Link { answer, states, .. } = &mut link;
         let result = with(answer, states, effects);
         *place = Some(link);
@@ -148,7 +161,10 @@ impl Link {
         let (line, answer, states) = (Vec::new(), String::new(), BTreeMap::new());
         let mut link = Self { peer: start()?, line, answer, events: None, states };
         link.told(&Line::Hello { protocol: PROTOCOL })?;
-        let hello = understood(&link.answer)?;
+        let mut hello: Hello = understood(&link.answer)?;
+        for text in [&mut hello.name, &mut hello.version].into_iter().chain(&mut hello.options) {
+            *text = single_line(text);
+        }
         Ok((link, hello))
     }
 

@@ -1,12 +1,13 @@
 //! Validates the waivers in a program's `hello` response.
 
+use crate::program::errors::single_line;
 use crate::program::protocol::Hello;
 use whitewater_check::property::{Class, Property};
 use whitewater_sim::predicate::nearest;
 
 /// The invariants that the program waives, or the reason why it may not.
 pub(super) fn waived(hello: &Hello) -> Result<Vec<Property>, String> {
-    let all: Result<_, String> = hello.waives.keys().map(|name| invariant(name)).collect();
+    let all: Result<_, String> = hello.waives.keys().map(|name| invariant(&single_line(name))).collect();
     all.map_err(|why| format!("invalid `waives` in the response to `hello`: {why}"))
 }
 
