@@ -18,13 +18,14 @@
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
 //! | `suite`, `test_api` | the scenarios of `test`, and its entry point for `cargo test` |
-//! | `program` | the process of an external program |
+//! | `program`, `command_line`, `timeouts` | an external program, its command and time limits |
 //! | `output` | the terminal, progress, GitHub Actions and the report folder |
 //! | [`exit`], `interrupt`, `panics` | exit codes, signals and panics |
 //!
 //! Only this crate prints to the terminal and reads the real time.
 
 mod args;
+mod command_line;
 mod commands;
 pub mod exit;
 mod files;
@@ -38,6 +39,7 @@ mod project;
 mod startup;
 mod suite;
 mod test_api;
+mod timeouts;
 
 pub use test_api::assert_suite;
 
@@ -187,5 +189,5 @@ fn refuse(refusal: &clap::Error, first_steps: &str) -> Exit {
 /// Prints a message to standard error, without control characters. An error here is ignored, because it could not be
 /// reported.
 fn say(message: impl std::fmt::Display) {
-    let _ = writeln!(stderr(), "{}", tame(message.to_string()));
+    let _ = writeln!(stderr(), "{}", output::escape_ci_commands(&tame(message.to_string())));
 }

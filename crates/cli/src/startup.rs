@@ -26,6 +26,9 @@ use whitewater_systems::Listed;
 pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), Exit> {
     let file = locate(asked);
     let Args { command, common } = &mut asked.args;
+    if command.runs_a_system() {
+        asked.program += &common.timeouts.flags();
+    }
     if let (Ok(Some(file)), Some(reports), true) = (&file, command.report_dir(), asked.default_report_dir) {
         *reports = file.with_file_name(&*reports);
     }
@@ -69,6 +72,7 @@ pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), E
 ///
 /// Prints a message and returns an exit code if it does not start, or the system rejects the project file.
 pub(crate) fn start_systems(asked: &mut Asked, systems: &[Listed]) -> Result<Vec<Listed>, Exit> {
+    asked.args.common.timeouts.make_current();
     let added = program::add(asked, systems);
     let Args { command, common } = &mut asked.args;
     let added = added.map_err(|message| {
@@ -146,6 +150,7 @@ fn adopt(Args { command, common }: &mut Args, mut project: Project) {
     {
         list.paths.clone_from(&project.scenarios);
     }
+    common.timeouts = common.timeouts.or(project.timeouts);
     common.project = Some(project);
 }
 

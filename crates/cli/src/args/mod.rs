@@ -27,6 +27,7 @@ pub(crate) use values::Seeds;
 use crate::args::choices::{Color, ProgressForm};
 use crate::args::project::ProjectFlags;
 use crate::project::Project;
+use crate::timeouts::Timeouts;
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueHint};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -61,6 +62,8 @@ pub(crate) struct Common {
     /// Test the external program that this command starts; `schema program` describes the protocol
     #[arg(long, global = true, value_name = "COMMAND", value_hint = ValueHint::CommandString)]
     pub(crate) program: Option<String>,
+    #[command(flatten)]
+    pub(crate) timeouts: Timeouts,
     #[command(flatten)]
     pub(crate) project_flags: ProjectFlags,
     /// The project file in use

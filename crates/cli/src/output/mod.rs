@@ -60,10 +60,8 @@ impl Output {
     pub(crate) fn page(&mut self, page: &Page) {
         let fitted = self.width.map(|width| wrap::fitted(page, width));
         let page = fitted.as_ref().unwrap_or(page);
-        match self.color {
-            true => self.text(&painted(page)),
-            false => self.text(&page.to_string()),
-        }
+        let text = if self.color { painted(page) } else { page.to_string() };
+        self.text(&escape_ci_commands(&text));
     }
 
     /// Writes text without changes.
@@ -137,6 +135,17 @@ pub(crate) fn verdict_on(name: &str, error: &io::Error) -> Exit {
     }
     say(format_args!("error: cannot write {name}: {error}"));
     Exit::Output
+}
+
+/// Adds a backslash to text that a CI runner would execute: `::` at the start of a line, even an indented one,
+/// and `##[` or `##vso[` anywhere.
+pub(crate) fn escape_ci_commands(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        let (indent, rest) = line.split_at(line.len() - line.trim_start().len());
+        escaped.extend([indent, if rest.starts_with("::") { "\\" } else { "" }, rest]);
+    }
+    escaped.replace("##[", "##\\[").replace("##vso[", "##vso\\[")
 }
 
 fn painted(page: &Page) -> String {

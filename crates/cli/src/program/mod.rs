@@ -1,11 +1,14 @@
 //! `--program`: a Raft in any language, which becomes one more system.
 
 pub(crate) mod attach;
+mod group;
+mod pipes;
 mod process;
 mod stderr;
 
 use crate::Asked;
 use crate::args::Command;
+use crate::command_line;
 use crate::program::process::{Launch, Process};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -14,7 +17,7 @@ use whitewater_report::subject::with_external;
 use whitewater_systems::Listed;
 use whitewater_systems::program::{self, Peer};
 
-pub(crate) use process::end_all;
+pub(crate) use group::end_all;
 pub(crate) use stderr::has_logged;
 
 /// How long a campaign makes the run of a program smaller.
@@ -34,14 +37,19 @@ const GLANCE: Duration = Duration::from_millis(20);
 /// If it cannot be started, or does not keep to the protocol. The text says why.
 pub(crate) fn add(asked: &mut Asked, systems: &[Listed]) -> Result<Option<Vec<Listed>>, String> {
     let Some(typed) = &asked.args.common.program else { return Ok(None) };
-    let words = shlex::split(typed).filter(|words| !words.is_empty());
+    let words = command_line::split(typed).filter(|words| !words.is_empty());
     let words = words.ok_or_else(|| {
         format!("invalid `--program {typed}`: the command is empty or has an unclosed quote")
     })?;
     let is_debugged = matches!(&asked.args.command, Command::Replay(replay) if replay.pause_at.is_some());
     let shows_startup = !is_debugged && is_single_run(&asked.args.command);
-    let launch =
-        Launch { words, folder: asked.args.common.program_folder.clone(), shows_startup, is_debugged };
+    let launch = Launch {
+        words,
+        folder: asked.args.common.program_folder.clone(),
+        shows_startup,
+        is_debugged,
+        timeouts: asked.args.common.timeouts,
+    };
     let is_first = AtomicBool::new(true);
     let start = move || {
         Ok(Box::new(Process::start(&launch, is_first.swap(false, Ordering::Relaxed))?) as Box<dyn Peer>)

@@ -1,49 +1,34 @@
-//! The process of the program that `--program` names: how it is started, asked, watched and ended.
+//! Starts an external program and exchanges lines with it, within limits on time and size.
 
 use crate::program::attach::wait_for_debugger;
+use crate::program::group::Group;
+use crate::program::pipes::{Input, Output};
 use crate::program::stderr::Stderr;
 use crate::say;
-#[cfg(unix)]
-use nix::sys::signal::{Signal, killpg};
-#[cfg(unix)]
-use nix::unistd::Pid;
-use std::io::{BufRead, BufReader, Write};
+use crate::timeouts::Timeouts;
+use std::io::{self, BufRead, BufReader, ErrorKind};
 #[cfg(unix)]
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf, absolute};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
-use std::thread;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use whitewater_systems::program::Peer;
 
-/// A program that does not answer for so long is ended. This is less than what the command allows a step to take.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a process may take to exit after it has closed a pipe.
+const TIME_TO_FAIL: Duration = Duration::from_secs(1);
 
-/// How long a program may take to start.
-const TIME_TO_START: Duration = Duration::from_secs(30);
+/// How long a process may take to exit after the end of its input.
+const TIME_TO_EXIT: Duration = Duration::from_millis(100);
 
-/// How long a process may take to end after it has closed its output.
-const TIME_TO_END: Duration = Duration::from_secs(1);
-
-/// How often a process is looked at.
-const GLANCE: Duration = Duration::from_millis(250);
+/// The longest response, in MiB.
+const MAX_RESPONSE_MIB: usize = 16;
 
 /// Tells a client to disable its own timeouts.
 const DEBUG_VARIABLE: &str = "WHITEWATER_DEBUG";
 
-/// All processes that were started.
-static CHILDREN: Mutex<Vec<Weak<Mutex<Child>>>> = Mutex::new(Vec::new());
-
-/// Ends the processes that still run. A program that loops would go on after this command has ended.
-pub(crate) fn end_all() {
-    for child in CHILDREN.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
-        if let Some(child) = child.upgrade() {
-            end(&mut child.lock().unwrap_or_else(PoisonError::into_inner));
-        }
-    }
-}
+/// Tells a client the step timeout, so that it can report where a step hangs before it is killed.
+const TIMEOUT_VARIABLE: &str = "WHITEWATER_STEP_TIMEOUT_MS";
 
 /// How to start a program.
 pub(super) struct Launch {
@@ -55,10 +40,11 @@ pub(super) struct Launch {
     pub(super) shows_startup: bool,
     /// Whether it will stop in a debugger, and so needs the terminal and unlimited time.
     pub(super) is_debugged: bool,
+    pub(super) timeouts: Timeouts,
 }
 
 impl Launch {
-    fn command(&self) -> std::io::Result<Command> {
+    fn command(&self) -> io::Result<Command> {
         let executable = Path::new(&self.words[0]);
         let folder = self.folder.as_deref().filter(|folder| !folder.as_os_str().is_empty());
         // Platforms differ in whether they resolve a relative path before or after changing the directory.
@@ -77,6 +63,7 @@ impl Launch {
             #[cfg(unix)]
             command.process_group(0);
         }
+        command.env(TIMEOUT_VARIABLE, self.timeouts.program_step().as_millis().to_string());
         // Otherwise Python's sets iterate in a different order in each process.
         command.env("PYTHONHASHSEED", "0");
         command.args(&self.words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -84,18 +71,28 @@ impl Launch {
     }
 }
 
-/// A process that runs.
+/// A running program.
 pub(super) struct Process {
-    child: Arc<Mutex<Child>>,
-    input: Option<ChildStdin>,
-    output: BufReader<ChildStdout>,
+    group: Arc<Group>,
+    input: Option<Input>,
+    output: BufReader<Output>,
+    /// The part of the current response that has arrived.
+    response: Vec<u8>,
     /// `None` if standard error is not captured.
     errors: Option<Arc<Stderr>>,
     /// Whether to print what the program writes to standard error before its first response.
     shows_startup: bool,
-    has_timeout: bool,
-    /// Counts up when a question is asked and when it is answered, so it is odd in between.
-    asked: Arc<AtomicU64>,
+    /// `None` under a debugger.
+    timeouts: Option<Timeouts>,
+    /// Whether it has responded at least once.
+    has_started: bool,
+}
+
+/// Why there is no response.
+enum Failure {
+    Exited,
+    TimedOut(Duration),
+    TooLong,
 }
 
 impl Process {
@@ -111,60 +108,112 @@ impl Process {
         let (errors, pipe) = is_captured.then(Stderr::open).transpose().map_err(failed)?.unzip();
         let mut child =
             command.stderr(pipe.map_or_else(Stdio::inherit, Stdio::from)).spawn().map_err(failed)?;
-        let (input, output) =
-            (child.stdin.take(), child.stdout.take().ok_or("cannot open the program's standard output")?);
-        let (child, asked) = (Arc::new(Mutex::new(child)), Arc::new(AtomicU64::new(0)));
-        CHILDREN.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::downgrade(&child));
-        let has_timeout = !launch.is_debugged;
-        if has_timeout {
-            watch(Arc::downgrade(&child), Arc::clone(&asked));
-        }
-        let (output, shows_startup) =
-            (BufReader::with_capacity(1 << 16, output), is_first && launch.shows_startup);
-        Ok(Self { child, input, output, errors, shows_startup, has_timeout, asked })
+        let (input, output) = child
+            .stdin
+            .take()
+            .zip(child.stdout.take())
+            .ok_or("cannot open the program's standard streams")?;
+        Ok(Self {
+            group: Group::of(child),
+            input: Some(Input::new(input).map_err(failed)?),
+            output: BufReader::with_capacity(1 << 16, Output::new(output).map_err(failed)?),
+            response: Vec::new(),
+            errors,
+            shows_startup: is_first && launch.shows_startup,
+            timeouts: (!launch.is_debugged).then_some(launch.timeouts),
+            has_started: false,
+        })
     }
 
-    /// Why the process has ended, and what it said before. `took` is set if it was ended because it did not answer.
-    fn last_words(&mut self, took: Option<Duration>) -> String {
-        self.input = None;
-        let mut child = self.child.lock().unwrap_or_else(PoisonError::into_inner);
-        let begun = Instant::now();
-        while matches!(child.try_wait(), Ok(None)) && begun.elapsed() < TIME_TO_END {
-            thread::sleep(Duration::from_millis(1));
-        }
-        end(&mut child);
-        let how = match (took, child.wait()) {
-            (Some(took), _) => {
-                format!("the program did not respond within {} s and was killed", took.as_secs())
+    /// Writes an event and reads one line into `response`.
+    fn exchange(&mut self, mut event: &[u8]) -> Result<(), Failure> {
+        let began = Instant::now();
+        let timeout = self.timeouts.map(if self.has_started {
+            Timeouts::program_step
+        } else {
+            Timeouts::program_start
+        });
+        let mut has_failed = false;
+        self.response.clear();
+        loop {
+            match self.transfer(&mut event) {
+                Ok(()) if self.response.len() > MAX_RESPONSE_MIB << 20 => return Err(Failure::TooLong),
+                Ok(()) if self.response.ends_with(b"\n") => return Ok(()),
+                Ok(()) => {}
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                // One more read collects what it wrote before it failed. A launcher that exits with 0 may
+                // have handed the pipes to the real program.
+                Err(error) if error.kind() == ErrorKind::WouldBlock && !has_failed => {
+                    has_failed = self.group.status().is_some_and(|status| !status.success());
+                }
+                // The last response before an exit needs no newline.
+                Err(_) if self.response.ends_with(b"}") => return Ok(()),
+                Err(_) => return Err(Failure::Exited),
             }
-            (None, Ok(status)) => format!("the program exited ({status})"),
-            (None, Err(_)) => "the program exited".to_owned(),
+            if let Some(timeout) = timeout.filter(|timeout| began.elapsed() >= *timeout) {
+                return Err(self.group.status().map_or(Failure::TimedOut(timeout), |_| Failure::Exited));
+            }
+        }
+    }
+
+    /// Writes more of the event and, once all of it is written, reads more of the response.
+    fn transfer(&mut self, event: &mut &[u8]) -> io::Result<()> {
+        while !event.is_empty() {
+            *event = &event[self.input.as_mut().ok_or(ErrorKind::BrokenPipe)?.send(event)?..];
+        }
+        let length = self.output.fill_buf()?.read_until(b'\n', &mut self.response)?;
+        self.output.consume(length);
+        if length == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
+    }
+
+    /// Ends the program, and describes the failure with the last lines that it logged.
+    fn abort(&mut self, failure: &Failure) -> String {
+        if matches!(failure, Failure::Exited) {
+            self.input = None;
+            self.group.end(TIME_TO_FAIL);
+        } else {
+            self.group.end(Duration::ZERO);
+        }
+        let cause = match (failure, self.group.status()) {
+            (Failure::Exited, Some(status)) => format!("the program exited ({status})"),
+            (Failure::Exited, None) => "the program exited".to_owned(),
+            (Failure::TimedOut(timeout), _) => self.timeout_message(*timeout),
+            (Failure::TooLong, _) => {
+                format!("the response exceeds the limit of {MAX_RESPONSE_MIB} MiB; check for an endless loop")
+            }
         };
-        let said = self.errors.as_deref().map(Stderr::last_lines).unwrap_or_default();
-        said.lines().filter(|line| !line.trim().is_empty()).fold(how, |text, line| text + "\n        " + line)
+        let log = self.errors.as_deref().map(Stderr::last_lines).unwrap_or_default();
+        log.lines()
+            .filter(|line| !line.trim().is_empty())
+            .fold(cause, |text, line| text + "\n        " + line)
+    }
+
+    fn timeout_message(&self, timeout: Duration) -> String {
+        let phase = if self.has_started { "step" } else { "start" };
+        let advice = if self.response.is_empty() {
+            "check for an endless loop or unflushed output"
+        } else {
+            "end the response with a newline"
+        };
+        format!(
+            "{phase} hangs: the program did not respond within {} s and was killed\n        \
+             {advice}, or raise --{phase}-timeout",
+            timeout.as_millis() as f64 / 1e3
+        )
     }
 }
 
 impl Peer for Process {
     fn ask(&mut self, line: &[u8], answer: &mut String) -> Result<(), String> {
-        let since = Instant::now();
-        self.asked.fetch_add(1, Ordering::Relaxed);
-        let written = self.input.as_mut().is_some_and(|input| input.write_all(line).is_ok());
-        let read = if written { self.output.read_line(answer) } else { Ok(0) };
-        self.asked.fetch_add(1, Ordering::Relaxed);
-        match read {
-            Ok(1..) => {
-                if std::mem::take(&mut self.shows_startup) {
-                    self.log().lines().for_each(say);
-                }
-                Ok(())
-            }
-            Ok(0) => {
-                let patience = patience(self.asked.load(Ordering::Relaxed) - 1);
-                Err(self.last_words((self.has_timeout && since.elapsed() >= patience).then_some(patience)))
-            }
-            Err(error) => Err(format!("cannot read the program's response: {error}")),
+        self.exchange(line).map_err(|failure| self.abort(&failure))?;
+        self.has_started = true;
+        if std::mem::take(&mut self.shows_startup) {
+            self.log().lines().for_each(say);
         }
+        answer.push_str(str::from_utf8(&self.response).map_err(|error| {
+            format!("invalid response at byte {}; encode it as UTF-8", error.valid_up_to() + 1)
+        })?);
+        Ok(())
     }
 
     fn unasked(&mut self) -> Option<String> {
@@ -172,9 +221,8 @@ impl Peer for Process {
         if self.output.buffer().is_empty() && !has_more {
             return None;
         }
-        let mut extra = String::new();
-        self.output.read_line(&mut extra).ok().filter(|read| *read > 0)?;
-        Some(extra)
+        // The rest of the line may never arrive.
+        String::from_utf8_lossy(self.output.fill_buf().ok()?).lines().next().map(str::to_owned)
     }
 
     fn log(&mut self) -> String {
@@ -182,56 +230,13 @@ impl Peer for Process {
     }
 
     fn wait_for_debugger(&mut self) {
-        // The lock is released first, because Ctrl-C needs it.
-        let process = self.child.lock().unwrap_or_else(PoisonError::into_inner).id();
-        wait_for_debugger(process);
+        wait_for_debugger(self.group.id());
     }
-}
-
-/// Ends a process that does not answer in time.
-fn watch(child: Weak<Mutex<Child>>, asked: Arc<AtomicU64>) {
-    thread::spawn(move || {
-        let (mut last, mut since) = (0, Instant::now());
-        while let Some(child) = child.upgrade() {
-            let now = asked.load(Ordering::Relaxed);
-            if now.is_multiple_of(2) || now != last {
-                (last, since) = (now, Instant::now());
-            } else if since.elapsed() >= patience(now) {
-                end(&mut child.lock().unwrap_or_else(PoisonError::into_inner));
-                return;
-            }
-            drop(child);
-            thread::sleep(GLANCE);
-        }
-    });
-}
-
-/// How long the answer to this question may take. The first one includes the start of the program.
-fn patience(question: u64) -> Duration {
-    if question == 1 { TIME_TO_START } else { PATIENCE }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // A program ends when its input does. One that does not is ended.
         self.input = None;
-        let mut child = self.child.lock().unwrap_or_else(PoisonError::into_inner);
-        for _ in 0..20 {
-            if !matches!(child.try_wait(), Ok(None)) {
-                return;
-            }
-            thread::sleep(Duration::from_millis(5));
-        }
-        end(&mut child);
-        let _ = child.wait();
+        self.group.end(TIME_TO_EXIT);
     }
-}
-
-/// Ends a process, and those that it has started: the command may be a script that starts the program.
-fn end(child: &mut Child) {
-    #[cfg(unix)]
-    if let (Ok(None), Ok(group)) = (child.try_wait(), i32::try_from(child.id())) {
-        let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
-    }
-    let _ = child.kill();
 }

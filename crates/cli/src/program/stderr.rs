@@ -4,13 +4,13 @@
 //! Once a response has arrived, all earlier output is therefore either in the buffer or still in the pipe.
 //! On other platforms, attribution is best effort.
 
+use crate::program::pipes::Output;
 use anstream::adapter::strip_str;
 #[cfg(unix)]
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read};
 #[cfg(unix)]
 use std::os::fd::AsFd;
-use std::process::ChildStdout;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
@@ -78,7 +78,7 @@ impl Stderr {
     }
 
     /// Starts a new step. Returns true if `stdout` has unread data; one system call serves both.
-    pub(super) fn begin_step(&self, stdout: &ChildStdout) -> bool {
+    pub(super) fn begin_step(&self, stdout: &Output) -> bool {
         let has_stdout = self.drain_and_poll(stdout);
         let Captured { current, is_running } = &mut *self.lock();
         current.clear();
@@ -122,7 +122,7 @@ impl Stderr {
             .all(|_| output.append((&self.pipe).read(&mut chunk), &chunk))
     }
 
-    fn drain_and_poll(&self, stdout: &ChildStdout) -> bool {
+    fn drain_and_poll(&self, stdout: &Output) -> bool {
         let mut pipes = [stdout.as_fd(), self.pipe.as_fd()].map(|pipe| PollFd::new(pipe, PollFlags::POLLIN));
         let _ = poll(&mut pipes, PollTimeout::ZERO);
         let [has_stdout, has_stderr] =
@@ -147,7 +147,7 @@ impl Stderr {
         thread::sleep(std::time::Duration::from_millis(1));
     }
 
-    fn drain_and_poll(&self, _: &ChildStdout) -> bool {
+    fn drain_and_poll(&self, _: &Output) -> bool {
         false
     }
 }

@@ -11,6 +11,7 @@ mod validate;
 use crate::files::error::Trouble;
 use crate::files::read;
 use crate::project::options::Allowed;
+use crate::timeouts::Timeouts;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -30,6 +31,7 @@ pub(crate) struct Project {
     pub(crate) program: Option<String>,
     pub(crate) system: Option<String>,
     pub(crate) build: Option<String>,
+    pub(crate) timeouts: Timeouts,
     pub(crate) scenarios: Vec<PathBuf>,
     pub(crate) regressions: PathBuf,
     pub(crate) options: BTreeMap<String, Allowed>,

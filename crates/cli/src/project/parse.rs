@@ -1,16 +1,19 @@
 //! The keys of the project file, and the rules for their values.
 
+use crate::command_line;
 use crate::files::names::HOME;
 use crate::project::options::Allowed;
 use crate::project::reader::{Item, Reader, collect_spans, suggestion};
 use crate::project::{Profile, Project};
+use crate::timeouts::{self, Timeouts};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use whitewater_check::exemptions::{Exemptions, InvalidExemption, KnownFailure, Source, Waiver};
 use whitewater_check::property::Property;
 use whitewater_sim::scenario::Diagnostic;
 
-const KEYS: [&str; 10] = [
+const KEYS: [&str; 12] = [
     "program",
     "system",
     "build",
@@ -21,6 +24,8 @@ const KEYS: [&str; 10] = [
     "waiver",
     "known_failure",
     "profile",
+    "start_timeout",
+    "step_timeout",
 ];
 
 /// The default folder for regression tests.
@@ -50,6 +55,8 @@ impl<'a> Reader<'a> {
         let folder = file.with_file_name("");
         let [system, build, regressions] =
             ["system", "build", "regressions"].map(|key| self.string(table.get(key)?));
+        let [start_timeout, step_timeout] =
+            ["start_timeout", "step_timeout"].map(|key| self.timeout(table.get(key)?));
         let waivers = self.list(table.get("waiver"), "`[[waiver]]`, with double brackets", Self::waiver);
         let what = "`[[known_failure]]`, with double brackets";
         let known_failures = self.list(table.get("known_failure"), what, Self::known_failure);
@@ -60,6 +67,7 @@ impl<'a> Reader<'a> {
             program: table.get("program").and_then(|item| self.program(item)),
             system,
             build,
+            timeouts: Timeouts { start_timeout, step_timeout },
             scenarios: self.scenarios(table.get("scenarios"), &folder),
             regressions: folder.join(regressions.as_deref().unwrap_or(REGRESSIONS)),
             options: table.get("options").and_then(|item| self.options(item)).unwrap_or_default(),
@@ -74,7 +82,7 @@ impl<'a> Reader<'a> {
 
     fn program(&mut self, item: &Item<'a>) -> Option<String> {
         let command = self.string(item)?;
-        let words = shlex::split(&command).unwrap_or_default();
+        let words = command_line::split(&command).unwrap_or_default();
         if words.is_empty() {
             self.error(item.span(), "the command is empty or has an unclosed quote", None);
         } else if words.iter().any(|word| ["&&", "||", "|"].contains(&word.as_str())) {
@@ -82,6 +90,11 @@ impl<'a> Reader<'a> {
             self.error(item.span(), "`program` does not run in a shell", Some(help.to_owned()));
         }
         Some(command)
+    }
+
+    fn timeout(&mut self, item: &Item<'a>) -> Option<Duration> {
+        let text = item.get_ref().as_str().or_else(|| self.expected(item, "a duration such as \"30s\""))?;
+        timeouts::parse(text).map_err(|why| self.error(item.span(), why, None)).ok()
     }
 
     fn scenarios(&mut self, item: Option<&Item<'a>>, folder: &Path) -> Vec<PathBuf> {

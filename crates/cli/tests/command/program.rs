@@ -1,5 +1,8 @@
 //! `--program`: what a person sees whose Raft is a program of its own, and does something wrong.
 
+#[cfg(unix)]
+mod limits;
+
 use crate::common::{CALM, folder, folder_with, process, stderr, stdout, text};
 use std::process::Output;
 

@@ -10,7 +10,7 @@ use crate::files::error::Trouble;
 use crate::input::load::{Loaded, Read, Reading, Wanted, nothing_below};
 use crate::input::overrides::Values;
 use crate::input::systems::misfits;
-use crate::output::{Output, spare_inputs};
+use crate::output::{Output, escape_ci_commands, spare_inputs};
 use crate::{first_steps, missing_scenario, say};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
@@ -55,7 +55,7 @@ fn try_check(
         output.text(&format!("  ok   {}\n", printable(&project.file.display().to_string())));
     }
     match external.map(|external| conform(&values, external, stop)).transpose() {
-        Ok(line) => output.text(&line.unwrap_or_default()),
+        Ok(line) => output.text(&escape_ci_commands(&line.unwrap_or_default())),
         Err(exit) => return Ok(output.end(exit)),
     }
     if paths.is_empty() && check.results.format == Format::Human {

@@ -2,6 +2,7 @@
 
 use crate::args::Common;
 use crate::atomic_file::{probe, write_with};
+use crate::command_line;
 use crate::exit::Exit;
 use crate::output::verdict_on;
 use crate::say;
@@ -93,7 +94,7 @@ impl<'a> Checkpoint<'a> {
 /// A hash of this executable, of the program's command, and of the files that the command names.
 fn code_hash(common: &Common) -> u64 {
     let (command, folder) = (common.program.as_deref(), common.program_folder.clone().unwrap_or_default());
-    let words = command.and_then(shlex::split).unwrap_or_default();
+    let words = command.and_then(command_line::split).unwrap_or_default();
     let files = std::env::current_exe().into_iter().chain(words.iter().map(|word| folder.join(word)));
     let hashes: Vec<_> = files.filter(|file| file.is_file()).map(|file| file_hash(&file).ok()).collect();
     fingerprint(&(&words, hashes))

@@ -1,6 +1,7 @@
 //! Measures the identity of the system under test: checksums of its files, and digests of reference runs.
 
 use crate::args::Common;
+use crate::command_line;
 use crate::commands::fuzz::rerun::rerun;
 use crc32fast::Hasher;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -33,7 +34,7 @@ const MAX_NEIGHBOURS: usize = 256;
 /// The identity of a campaign without its reference runs.
 pub(crate) fn of_files(subjects: &[Subject], common: &Common) -> Identity {
     let folder = common.program_folder.clone().unwrap_or_default();
-    let words = common.program.as_deref().and_then(shlex::split).unwrap_or_default();
+    let words = common.program.as_deref().and_then(command_line::split).unwrap_or_default();
     let named = words.into_iter().map(|word| folder.join(word));
     let name = |file: &Path| file.strip_prefix(&folder).unwrap_or(file).display().to_string();
     let files =

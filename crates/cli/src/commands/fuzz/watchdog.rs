@@ -2,6 +2,7 @@
 //! longer make progress.
 
 use crate::output::progress::Pace;
+use crate::timeouts::Timeouts;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,12 +14,6 @@ const TICK: Duration = Duration::from_millis(100);
 
 /// How long a campaign runs between two notes on how far it is.
 const BETWEEN_NOTES: Duration = Duration::from_secs(20);
-
-/// The longest time for a single step of the system under test.
-const PATIENCE: Duration = Duration::from_secs(10);
-
-/// The same for a program. It is ended earlier if it does not answer, but a busy machine may take long to start it.
-const PATIENCE_WITH_PROGRAM: Duration = Duration::from_secs(60);
 
 /// What happens while a campaign runs.
 pub(crate) trait Meanwhile {
@@ -94,7 +89,7 @@ impl Moved {
                 *last = (*post, now);
             }
         }
-        let patience = if program::is_named() { PATIENCE_WITH_PROGRAM } else { PATIENCE };
+        let patience = Timeouts::current().watchdog(program::is_named());
         let still = self.last.iter().filter(|(_, since)| now.duration_since(*since) >= patience);
         still.filter_map(|(post, _)| *post).collect()
     }
@@ -103,6 +98,18 @@ impl Moved {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_watchdog_honours_the_timeouts() {
+        let (begin, step) = (Instant::now(), Duration::from_secs(600));
+        let timeouts = Timeouts { start_timeout: Some(step * 100), step_timeout: Some(step) };
+        let (mut moved, posts) = (Moved::default(), [Some(Post { job: 0, seed: 7, pulse: (1, 1) })]);
+        timeouts.make_current();
+        let hung = [begin, begin + step - TICK, begin + step].map(|now| moved.hung(&posts, now).len());
+        Timeouts::default().make_current();
+        assert_eq!(hung, [0, 0, 1]);
+        assert!(timeouts.watchdog(true) > step * (100 + 64), "a program and all its nodes can start");
+    }
 
     #[test]
     fn only_what_does_not_move_is_hung() {

@@ -1,0 +1,46 @@
+//! Splits the command of an external program into words.
+
+/// The executable and its arguments. `None` if a quote is not closed.
+pub(crate) fn split(command: &str) -> Option<Vec<String>> {
+    if cfg!(windows) { split_windows(command) } else { shlex::split(command) }
+}
+
+/// Quotes group words as on Unix, but a backslash escapes only a double quote.
+fn split_windows(command: &str) -> Option<Vec<String>> {
+    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
+    let mut chars = command.chars().peekable();
+    while let Some(c) = chars.next() {
+        if quote.is_none() && c.is_ascii_whitespace() {
+            words.extend(word.take());
+            continue;
+        }
+        let word = word.get_or_insert_default();
+        match c {
+            '"' | '\'' if quote.is_none() => quote = Some(c),
+            '\\' if quote != Some('\'') => word.push(chars.next_if_eq(&'"').unwrap_or(c)),
+            _ if quote == Some(c) => quote = None,
+            _ => word.push(c),
+        }
+    }
+    words.extend(word);
+    quote.is_none().then_some(words)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn windows_paths_keep_their_backslashes() {
+        for (command, words) in [
+            (r".\target\raft.exe", &[r".\target\raft.exe"][..]),
+            (r#" "C:\Program Files\py.exe"  a\b.py "#, &[r"C:\Program Files\py.exe", r"a\b.py"]),
+            (r"\\host\raft 'a b\' out\", &[r"\\host\raft", r"a b\", r"out\"]),
+            (r#"raft "" --name="it's \"x\"""#, &["raft", "", r#"--name=it's "x""#]),
+            (" ", &[]),
+        ] {
+            assert_eq!(split_windows(command).unwrap(), words, "{command}");
+        }
+        assert_eq!(split_windows("raft \"a"), None);
+    }
+}
