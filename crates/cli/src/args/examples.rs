@@ -82,7 +82,8 @@ pub(super) const NEW: &str = "\
 Examples:
   whitewater new my-first
   whitewater new my-campaign --from campaign/small
-  whitewater new my-raft --language python";
+  whitewater new my-raft --language python
+  whitewater new my-go-raft --language go";
 
 pub(super) const JUDGE: &str = r#"Examples:
   whitewater run campaign/small --seed 7 --history run.ndjson
