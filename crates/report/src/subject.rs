@@ -53,7 +53,8 @@ pub fn with_external(program: &str, command: &str) -> String {
 /// Splits the start of a command line, up to `--program`, into the executable and its project flags.
 fn split_project_flags(program: &str) -> (&str, &str) {
     let start = program.split_once(PROGRAM_OPTION).map_or(program, |(start, _)| start);
-    let flags = [" --project ", " --no-project"].iter().filter_map(|flag| start.find(flag)).min();
+    let flags = [" --project ", " --no-project", " --start-timeout ", " --step-timeout "];
+    let flags = flags.iter().filter_map(|flag| start.find(flag)).min();
     start.split_at(flags.unwrap_or(start.len()))
 }
 
@@ -64,7 +65,7 @@ pub(crate) fn with_project_flags(program: &str, flags: &[String]) -> String {
 }
 
 impl Asked {
-    /// The words of `--project FILE` or `--no-project`, if one was given.
+    /// The words of `--project FILE`, `--no-project` and the timeout flags, if they were given.
     pub(crate) fn project_flags(&self) -> Vec<String> {
         shlex::split(split_project_flags(&self.program).1).unwrap_or_default()
     }

@@ -3,6 +3,8 @@
 //! The second run uses a new runner. So a difference also shows if a runner keeps state from earlier runs, or if
 //! recording the trace changes the run: the second run never records one.
 
+use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -37,9 +39,20 @@ pub(crate) fn run_twice(
 
 fn compare(first: &Verdict, second: &Verdict) -> Option<Difference> {
     let digests = (first.digest, second.digest);
-    let same = digests.0 == digests.1 && first.ladder == second.ladder && first.violation == second.violation;
+    let same_violation = first.violation.clone().map(comparable) == second.violation.clone().map(comparable);
+    let same = digests.0 == digests.1 && first.ladder == second.ladder && same_violation;
     let step = first_difference(&first.ladder, &second.ladder);
     (!same).then_some(Difference { seed: first.seed, step, digests })
+}
+
+/// Removes the traceback and log lines of a panic. They vary with the moment at which a hung step is stopped.
+fn comparable(mut finding: Finding) -> Finding {
+    if finding.property == Property::Panicked {
+        for fact in &mut finding.facts {
+            fact.text.truncate(fact.text.find('\n').unwrap_or(fact.text.len()));
+        }
+    }
+    finding
 }
 
 /// The first step at which two ladders differ.

@@ -21,6 +21,9 @@ use whitewater_check::types::NodeId;
 /// How many entries of a log are read again at most, counted from its end.
 const MOST_READ: usize = 1 << 20;
 
+/// The longest panic message that is kept, in characters.
+const MAX_MESSAGE: usize = 8_000;
+
 thread_local! {
     /// Where the last panic of this thread happened, if a hook has noted it.
     static PLACE: RefCell<Option<String>> = const { RefCell::new(None) };
@@ -63,6 +66,19 @@ fn told(panic: &(dyn Any + Send)) -> String {
     format!("{place}: {message}")
 }
 
+/// Truncates a panic message and indents its later lines, so that they cannot be mistaken for results.
+fn excerpt(message: &str) -> String {
+    let end = message.char_indices().nth(MAX_MESSAGE).map_or(message.len(), |(end, _)| end);
+    let mut text = String::new();
+    for line in message[..end].split_inclusive('\n') {
+        if !text.is_empty() && !line.starts_with([' ', '\n']) {
+            text.push_str("        ");
+        }
+        text.push_str(line);
+    }
+    if end < message.len() { format!("{text}… ({} more bytes)", message.len() - end) } else { text }
+}
+
 impl<S: System> World<S> {
     /// Returns the finding that a node has panicked. A panic that no node has caused continues.
     #[cold]
@@ -77,7 +93,7 @@ impl<S: System> World<S> {
         // The replica is removed, because reading it for the verdict could panic again.
         self.replicas[node.slot()] = None;
         let at = self.environment.at(node);
-        let fact = Fact::new(at, format!("{node}{told}"));
+        let fact = Fact::new(at, format!("{node}{}", excerpt(&told)));
         Finding { property: Property::Panicked, at, facts: vec![fact] }
     }
 
