@@ -129,6 +129,7 @@ pub(crate) fn words(record: &Record) -> String {
 
 fn write(term: u32, from: Option<u32>, entries: u32) -> String {
     match (term, from, entries) {
+        (0, None, _) => "writes metadata".to_owned(),
         (_, None, _) => format!("writes term {term}"),
         (0, Some(from), 0) => format!("truncates its log on disk after index {}", from - 1),
         (_, Some(from), 0) => {

@@ -268,7 +268,7 @@ impl Environment {
             Effect::ElectionTimer => self.want_election_timer(node),
             Effect::Timer(timer, delay) => self.set_timer(node, timer, delay),
             Effect::Cancel(timer) => self.cancel_timer(node, timer),
-            Effect::Keep(bytes) => self.keep(node, &bytes),
+            Effect::Stage(update) => self.stage(node, *update),
             Effect::Apply(index, command) => self.apply(node, iter::once((index, command))),
             Effect::ApplyAlways(index, command) => self.apply_always(node, index, command),
             Effect::Answer(command) => self.answer(node, command),

@@ -3,6 +3,7 @@
 use crate::contract_types::{HardState, Snapshot, StateName};
 use crate::environment::Environment;
 use crate::node::disk::Condition;
+use crate::node::disk::metadata::Update;
 use crate::plan::CrashLeaves;
 use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
@@ -10,7 +11,7 @@ use crate::record::contents::Content;
 use crate::record::trace::{Detail, What};
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
-use whitewater_check::types::{Entry, Index, NodeId, Term};
+use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 
 impl Environment {
     pub(crate) fn write(
@@ -42,9 +43,34 @@ impl Environment {
         self.contents.add(Content { record, hard_state, suffix, ..Content::default() });
     }
 
-    /// Keeps bytes with the next record that `node` writes.
-    pub(crate) fn keep(&mut self, node: NodeId, bytes: &[u8]) {
-        self.processes[node.slot()].disk.keep(bytes);
+    /// Adds metadata changes to the next record that `node` writes.
+    pub(crate) fn stage(&mut self, node: NodeId, update: Update) {
+        self.absorb_bytes(node, update.kept.as_deref().unwrap_or_default());
+        for (name, value) in &update.values {
+            self.absorb_bytes(node, name.as_bytes());
+            self.digest.absorb(name.len() as u64, u64::from(value.is_some()));
+            self.absorb_bytes(node, value.as_deref().unwrap_or_default());
+        }
+        for (index, entry) in update.retained.iter().flatten() {
+            self.digest.absorb(*index, entry.term);
+            self.digest.absorb(u64::from(node.0), entry.command.map_or(0, Command::word));
+        }
+        if self.log.is_some() {
+            update.describe().for_each(|change| self.note_log(node, &format!("disk: next record {change}")));
+        }
+        self.processes[node.slot()].disk.stage(update);
+    }
+
+    /// Shows in the trace which metadata a starting node finds on its disk.
+    pub(crate) fn note_metadata(&mut self, node: NodeId) {
+        if self.log.is_some() {
+            for item in self.processes[node.slot()].disk.metadata().describe() {
+                self.note_log(node, &format!("disk: recovered {item}"));
+            }
+        }
+    }
+
+    fn absorb_bytes(&mut self, node: NodeId, bytes: &[u8]) {
         for part in bytes.chunks(8) {
             let word = part.iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
             self.digest.absorb(u64::from(node.0) << 8 | part.len() as u64, word);
@@ -87,7 +113,7 @@ impl Environment {
         }
         process.disk.write_snapshot(hard_state, snapshot, suffix);
         let Snapshot { last_index, last_term, state: name } = snapshot;
-        let (at, state) = (self.at(node), self.states.state_named(name));
+        let (at, state) = (self.at(node), self.states.state_in(snapshot));
         if self.checked {
             self.checks.wrote_snapshot(at, last_index, state);
             if let Some(members) = Membership::of_bytes(self.states.attached(name)) {
@@ -108,7 +134,7 @@ impl Environment {
 
     pub(crate) fn restore(&mut self, node: NodeId, snapshot: Snapshot) {
         let at = self.at(node);
-        let state = self.states.restore(node, snapshot.state);
+        let state = self.states.restore_snapshot(node, snapshot);
         if !self.processes[node.slot()].starting {
             self.mark(Marker::SnapshotInstalled);
         }

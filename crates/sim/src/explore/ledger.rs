@@ -77,6 +77,7 @@ impl Ledger {
             let state = states.state_named(name);
             print = fingerprint(&(print, state.applied, state.hash, content));
         }
+        print = states.ignoring_no_ops.iter().fold(print, |print, name| fingerprint(&(print, name)));
         self.print = fingerprint(&(print, self.commits));
     }
 }

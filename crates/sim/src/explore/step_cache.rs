@@ -6,7 +6,7 @@ use crate::explore::trial::{Step, Trial};
 use crate::explore::{Bounds, Choice, Grain, Happens, LAST_EFFECT, Table};
 use crate::plan::{MEMBERS, Plan};
 use crate::replica::{System, Unsupported};
-use crate::world::systems::Systems;
+use crate::world::systems::{Systems, unforceable};
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
@@ -37,6 +37,9 @@ impl<S: System> Known<S> {
     pub(super) fn new(plan: Plan, bounds: Bounds, waived: Vec<Property>) -> Result<Self, Unsupported> {
         let systems = Systems::<S>::configure(&plan)?;
         (0..plan.nodes).try_for_each(|node| systems.of(NodeId(node)).explorable())?;
+        if !systems.can_force_timeouts() {
+            return Err(unforceable(&plan, "`explore`"));
+        }
         let founders = plan.system.options.get(MEMBERS);
         let has_outsiders = founders.is_some_and(|count| (1..u64::from(plan.nodes)).contains(count));
         let are_alike = plan.stored.is_empty() && !has_outsiders && systems.treat_nodes_alike();

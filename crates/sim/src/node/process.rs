@@ -6,6 +6,7 @@ use crate::clients::Request;
 use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Transferred};
 use crate::node::clock::Clock;
 use crate::node::disk::Disk;
+use crate::node::disk::metadata::Update;
 use crate::plan::Timing;
 use crate::queue::fifo::Fifo;
 use whitewater_check::checks::TransferClaim;
@@ -59,8 +60,8 @@ pub(crate) enum Effect {
     Timer(Alarm, Nanos),
     /// A timer is cancelled.
     Cancel(Alarm),
-    /// These bytes are kept with the next record.
-    Keep(Box<[u8]>),
+    /// These metadata changes join the next record.
+    Stage(Box<Update>),
     /// A command is applied.
     Apply(Index, Option<Command>),
     /// A command is applied, even if its session says that it took effect before.

@@ -2,6 +2,7 @@
 //!
 //! See [`Effects`] for the ordering rules.
 
+mod metadata;
 mod reports;
 
 use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, breach};
@@ -79,25 +80,6 @@ impl<'w, R: Replica> Effects<'w, R> {
         }
     }
 
-    /// Stores opaque metadata, for libraries that persist more than the term, vote and log. Replaces any
-    /// previous metadata. Read it after a restart with [`Effects::kept`].
-    ///
-    /// The bytes are written atomically with the node's next record, or as a separate record if it syncs
-    /// first. Like any write, they need a sync to become durable.
-    pub fn keep(&mut self, bytes: &[u8]) {
-        match self.turn() {
-            Turn::Now => self.environment.keep(self.node, bytes),
-            Turn::Later => self.wait(Effect::Keep(bytes.into())),
-            Turn::Never => {}
-        }
-    }
-
-    /// Returns the durable metadata stored with [`Effects::keep`], or an empty slice.
-    #[must_use]
-    pub fn kept(&self) -> &[u8] {
-        self.environment.processes[self.node.slot()].disk.kept()
-    }
-
     /// Attaches metadata, such as the cluster configuration, to a state from [`Effects::capture`]. Any node
     /// that has the handle can read it with [`Effects::attached`]. Needs no write or sync of its own.
     ///
@@ -127,6 +109,14 @@ impl<'w, R: Replica> Effects<'w, R> {
             Turn::Later => self.wait(Effect::Capture(name)),
             Turn::Never => {}
         }
+        name
+    }
+
+    /// Like [`Effects::capture`], for a library that hides no-ops from its state machine. The snapshot's
+    /// `last_index` may be below the last applied index, provided that no later entry changed the state.
+    pub fn capture_ignoring_no_ops(&mut self) -> StateName {
+        let name = self.capture();
+        self.environment.states.ignoring_no_ops.insert(name);
         name
     }
 

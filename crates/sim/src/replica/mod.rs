@@ -97,6 +97,25 @@ pub trait System: Sized {
     fn abilities(&self) -> &[Ability] {
         &[]
     }
+
+    /// How the nodes time their elections. This decides what the `timeout` action does.
+    fn election_timer(&self) -> ElectionTimer {
+        ElectionTimer::Simulated
+    }
+}
+
+/// How a system times its elections.
+#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ElectionTimer {
+    /// Nodes call [`Effects::set_election_timer`], or count ticks of another timer.
+    Simulated,
+    /// Nodes keep their own deadline. A forced timeout delivers [`Timer::Election`] to any running node that
+    /// is not a leader, which must then make its deadline expire.
+    Own,
+    /// Nodes keep a deadline that the adapter cannot move. `explore` and scripted scenarios with a `timeout`
+    /// are refused. In a scenario with `chaos`, the trace marks each `timeout` as having no effect.
+    Unforceable,
 }
 
 /// An optional feature beyond basic Raft that a scenario can require.

@@ -82,6 +82,7 @@ impl<S: System> World<S> {
         if self.environment.contents.are_wanted() {
             self.environment.keep_written(Some(boot.hard_state), None);
         }
+        self.environment.note_metadata(node);
         self.in_system = true;
         let effects = &mut Effects::new(&mut self.environment, &mut self.payloads, node);
         let replica = self.systems.of(node).start(boot, effects);

@@ -1,7 +1,7 @@
 //! The configured systems of a cluster: one for each distinct configuration of a node. Usually all nodes share one.
 
 use crate::plan::{Act, MEMBERS, Order, Plan, SystemConfig};
-use crate::replica::{Ability, System, Unsupported};
+use crate::replica::{Ability, ElectionTimer, System, Unsupported};
 use crate::single::of_one_node;
 use crate::world::panic::configured;
 use std::borrow::Cow;
@@ -53,7 +53,19 @@ impl<S: System> Systems<S> {
                 choice.name
             )));
         }
-        Ok(Self { distinct, positions })
+        let systems = Self { distinct, positions };
+        if !systems.can_force_timeouts()
+            && plan.chaos.is_empty()
+            && let Some(place) = plan.timeline.iter().position(|it| matches!(it.act.bare(), Act::Timeout(_)))
+        {
+            return Err(unforceable(plan, &format!("timeline action {}", place + 1)));
+        }
+        Ok(systems)
+    }
+
+    /// Returns true if the `timeout` action works on every node.
+    pub(crate) fn can_force_timeouts(&self) -> bool {
+        self.distinct.iter().all(|system| system.election_timer() != ElectionTimer::Unforceable)
     }
 
     /// Returns true if all nodes have the same system, and it treats them alike.
@@ -65,6 +77,15 @@ impl<S: System> Systems<S> {
     pub(crate) fn of(&self, node: NodeId) -> &S {
         &self.distinct[self.positions[node.slot()]]
     }
+}
+
+/// The error for a system that cannot force the election timeout that `user` needs.
+pub(crate) fn unforceable(plan: &Plan, user: &str) -> Unsupported {
+    Unsupported(format!(
+        "`timeout` has no effect on {}, whose election timer is unforceable (required by {user}); handle the \
+         election timer event and declare the timer as `own`",
+        plan.system.name
+    ))
 }
 
 /// What is wrong with the option `members`, if anything is.

@@ -14,6 +14,7 @@ mod kept;
 mod logs;
 mod mishaps;
 mod named;
+mod no_ops;
 mod pre_votes;
 mod probes;
 mod single;
@@ -21,6 +22,7 @@ mod snapshots;
 mod timers;
 mod traffic;
 mod undone;
+mod values;
 mod waives;
 
 use std::collections::BTreeMap;

@@ -22,11 +22,13 @@
 //!   in a term, and an entry may remain on less than a majority. Only a scenario that says `beyond_raft` can wipe a
 //!   disk.
 
+pub(crate) mod metadata;
 mod written;
 
 use crate::chance::{Key, between};
 use crate::contract_types::{HardState, Snapshot, TornRecord, breach};
 use crate::distribution::Distribution;
+use crate::node::disk::metadata::{Metadata, Update};
 use crate::queue::fifo::Fifo;
 use std::hash::{Hash, Hasher};
 use whitewater_check::types::{Entry, Index, Nanos, Term};
@@ -38,7 +40,7 @@ pub(crate) struct Record {
     pub hard_state: Option<HardState>,
     /// Whether the record contains the next of the written snapshots.
     pub snapshot: bool,
-    /// Whether the record contains the next of the written bytes.
+    /// Whether the record contains the next of the written metadata updates.
     pub keeps: bool,
     /// The index from which the record replaces the log, and how many of the written entries it takes.
     pub suffix: Option<(Index, usize)>,
@@ -109,9 +111,9 @@ pub(crate) struct Disk {
     snapshots: Fifo<Snapshot>,
     /// What a system keeps besides hard state, log and snapshot: durable, written and not durable, and given for the
     /// next record.
-    kept: Vec<u8>,
-    keeping: Fifo<Vec<u8>>,
-    to_keep: Option<Vec<u8>>,
+    metadata: Box<Metadata>,
+    keeping: Fifo<Update>,
+    to_keep: Option<Box<Update>>,
     syncs: Fifo<Sync>,
     /// How many records of `written` are covered by a sync that has not finished.
     covered: usize,
@@ -138,7 +140,7 @@ pub(crate) struct Disk {
 impl Hash for Disk {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let covers = |snapshot: &Snapshot| (snapshot.last_index, snapshot.last_term, snapshot.state);
-        (self.hard_state, covers(&self.snapshot), &self.log, &self.kept, &self.to_keep).hash(hasher);
+        (self.hard_state, covers(&self.snapshot), &self.log, &self.metadata, &self.to_keep).hash(hasher);
         for record in self.written.iter() {
             (record.hard_state, record.snapshot, record.keeps, record.suffix).hash(hasher);
         }
@@ -166,7 +168,7 @@ impl Disk {
     fn empty(&mut self) {
         (self.hard_state, self.snapshot) = (HardState::default(), Snapshot::default());
         self.log.clear();
-        self.kept.clear();
+        *self.metadata = Metadata::default();
         self.forget_unsynced();
         self.torn = None;
     }
@@ -233,30 +235,30 @@ impl Disk {
         self.written.len()
     }
 
-    /// The durable bytes that a system keeps.
-    pub(crate) fn kept(&self) -> &[u8] {
-        &self.kept
+    /// The durable metadata.
+    pub(crate) fn metadata(&self) -> &Metadata {
+        &self.metadata
     }
 
-    /// Gives bytes to the next record.
-    pub(crate) fn keep(&mut self, bytes: &[u8]) {
-        self.to_keep = Some(bytes.to_vec());
+    /// Adds metadata changes to the next record.
+    pub(crate) fn stage(&mut self, update: Update) {
+        self.to_keep.get_or_insert_default().merge(update);
     }
 
-    /// Forgets the bytes that wait for the next record, because that record could not be written.
+    /// Forgets the metadata changes that wait for the next record, because that record could not be written.
     pub(crate) fn keep_no_more(&mut self) {
         self.to_keep = None;
     }
 
-    /// Returns true if bytes wait for the next record.
+    /// Returns true if metadata changes wait for the next record.
     pub(crate) fn has_to_keep(&self) -> bool {
         self.to_keep.is_some()
     }
 
-    /// Writes the bytes that wait. Always returns true.
+    /// Writes the metadata changes that wait. Always returns true.
     #[cold]
     fn keep_now(&mut self) -> bool {
-        self.to_keep.take().into_iter().for_each(|bytes| self.keeping.push(bytes));
+        self.to_keep.take().into_iter().for_each(|update| self.keeping.push(*update));
         true
     }
 
@@ -345,7 +347,7 @@ impl Disk {
             self.begin_after();
         }
         if record.keeps {
-            self.kept = self.keeping.pop().unwrap_or_default();
+            self.metadata.apply(self.keeping.pop().unwrap_or_default());
         }
         if let Some((from, count)) = record.suffix {
             self.log.truncate((from - self.snapshot.last_index) as usize - 1);

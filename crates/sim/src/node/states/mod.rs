@@ -10,9 +10,9 @@
 //!
 //! This is invisible from outside: the tests compare it with one machine for each node.
 
-use crate::contract_types::{StateName, breach};
+use crate::contract_types::{Snapshot, StateName, breach};
 use crate::node::state_machine::{Last, Machine};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 use std::ops::RangeInclusive;
 use whitewater_check::checks::{Checks, State};
@@ -29,6 +29,8 @@ pub(crate) struct States {
     captured: Vec<Captured>,
     /// What systems have attached to captured states, by name.
     attached: BTreeMap<StateName, Box<[u8]>>,
+    /// The captured states that a snapshot may label with an index before their trailing no-ops.
+    pub ignoring_no_ops: BTreeSet<StateName>,
 }
 
 /// A captured state.
@@ -66,6 +68,7 @@ impl States {
         self.places.iter_mut().for_each(Place::reset);
         self.captured.clear();
         self.attached.clear();
+        self.ignoring_no_ops.clear();
     }
 
     /// Returns a new name. It stands for the initial state until a state is captured under it.
@@ -118,6 +121,23 @@ impl States {
                 *apart = true;
             }
         }
+        state
+    }
+
+    /// The state in a snapshot. If it ignores no-ops, it takes the snapshot's lower index and keeps its hash,
+    /// so the checkers still reject it if a later command has changed it.
+    pub(crate) fn state_in(&self, snapshot: Snapshot) -> State {
+        let mut state = self.state_named(snapshot.state);
+        if self.ignoring_no_ops.contains(&snapshot.state) && (snapshot.last_index > 0 || state.hash == 0) {
+            state.applied = state.applied.min(snapshot.last_index);
+        }
+        state
+    }
+
+    /// Puts a node into the state in a snapshot, and returns that state.
+    pub(crate) fn restore_snapshot(&mut self, node: NodeId, snapshot: Snapshot) -> State {
+        let state = State { applied: self.state_in(snapshot).applied, ..self.restore(node, snapshot.state) };
+        self.places[node.slot()].machine.applied = state.applied;
         state
     }
 

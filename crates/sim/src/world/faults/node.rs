@@ -10,7 +10,7 @@ use crate::plan::{Ask, CrashLeaves};
 use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::trace::{Detail, DiskState, What};
-use crate::replica::System;
+use crate::replica::{ElectionTimer, System};
 use crate::world::World;
 use crate::world::faults::nemesis::Wipe;
 use whitewater_check::markers::Marker;
@@ -140,6 +140,8 @@ impl<S: System> World<S> {
             let now = self.environment.now;
             self.environment.processes[node.slot()].timer(Alarm::ELECTION).deadline = now;
             self.receive(node, Input::Timer(Alarm::ELECTION, now));
+        } else if self.systems.of(node).election_timer() == ElectionTimer::Unforceable {
+            self.environment.note_log(node, "`timeout` has no effect: the election timer is unforceable");
         }
     }
 
@@ -149,7 +151,11 @@ impl<S: System> World<S> {
         let process = &self.environment.processes[node.slot()];
         let [election, interval] = &process.timers;
         let counts = interval.is_set() || process.numbered.iter().any(TimerState::is_set);
-        election.is_set() || counts && !leads
+        match self.systems.of(node).election_timer() {
+            ElectionTimer::Simulated => election.is_set() || counts && !leads,
+            ElectionTimer::Own => process.up && !leads,
+            ElectionTimer::Unforceable => false,
+        }
     }
 
     /// Lets the interval timer of a node fire now, if it is set.
