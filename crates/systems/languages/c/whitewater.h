@@ -49,7 +49,7 @@ struct ww_snapshot {
 /* ---- Events ---- */
 
 enum ww_event_kind {
-    WW_RUN = 1,        /* A new run begins: discard all nodes. */
+    WW_RUN = 1,        /* A new run begins: discard all nodes and reset global state. */
     WW_START,          /* A node boots or restarts: rebuild it from `start` alone. */
     WW_ELECTION_TIMER, /* A timer has fired. */
     WW_INTERVAL_TIMER,
@@ -68,6 +68,12 @@ struct ww_option {
     uint64_t value;
 };
 
+/* A named value. The name is printable ASCII without `"` or a backslash. `bytes` is not aligned. */
+struct ww_value { const char *name; const void *bytes; size_t size; };
+
+/* An entry stored outside the log, such as below the snapshot. */
+struct ww_retained { uint64_t index; struct ww_entry entry; };
+
 struct ww_start {
     int voters; /* The number of nodes in the cluster. */
     uint64_t heartbeat;
@@ -82,6 +88,9 @@ struct ww_start {
     size_t n_options;
     const void *kept; /* The metadata stored with `ww_keep`. */
     size_t kept_size;
+    const struct ww_value *values;      /* Stored with `ww_set_value`, ordered by name. */
+    const struct ww_retained *retained; /* Stored with `ww_retain`. */
+    size_t n_values, n_retained;
 };
 
 /* An event. Its pointers are valid until the next call to `ww_next`. */
@@ -111,16 +120,19 @@ struct ww_waiver {
     const char *property, *reason;
 };
 
-/* The client. Set the fields from `name` to `waives` and zero the rest. */
+/* The client. Set the fields from `name` to `skips_no_ops` and zero the rest. */
 struct ww {
     const char *name, *version;
     const char *const *options; /* NULL-terminated names of the options that a scenario may set. */
     int transfer, leases;       /* Whether the program supports leadership transfer and lease reads. */
 
     const struct ww_waiver *waives; /* Optional; ends with an entry whose property is NULL. */
+    const char *election_timer;     /* NULL, or "own" or "unforceable" if nodes time their own elections. */
+    uint32_t index_offset;          /* The index before the first real entry. */
+    int skips_no_ops;               /* Whether `ww_apply` is called only for client commands. */
 
     struct ww_text effects, state, progress; /* The response to the current event. */
-    struct ww_text line, message, kept;
+    struct ww_text line, message, kept, values, retained;
     struct ww_text log, option_values; /* Arrays of struct ww_entry and struct ww_option. */
     char *at;                          /* The parse position in `line`. */
     struct ww_event event;
@@ -177,20 +189,23 @@ static inline void ww_print_members(struct ww_text *text, struct ww_members memb
     ww_print(text, "}");
 }
 
+static inline void ww_print_entry(struct ww_text *text, const char *comma, struct ww_entry entry)
+{
+    ww_print(text, "%s{\"term\":%" PRIu64, comma, entry.term);
+    if (entry.command != 0) {
+        ww_print(text, ",\"command\":");
+        ww_print_command(text, entry.command);
+    } else if (entry.members.voters != 0) {
+        ww_print(text, ",\"members\":");
+        ww_print_members(text, entry.members);
+    }
+    ww_print(text, "}");
+}
+
 static inline void ww_print_entries(struct ww_text *text, uint64_t from, const struct ww_entry *entries, size_t n)
 {
     ww_print(text, "\"from\":%" PRIu64 ",\"entries\":[", from);
-    for (size_t i = 0; i < n; i++) {
-        ww_print(text, "%s{\"term\":%" PRIu64, i > 0 ? "," : "", entries[i].term);
-        if (entries[i].command != 0) {
-            ww_print(text, ",\"command\":");
-            ww_print_command(text, entries[i].command);
-        } else if (entries[i].members.voters != 0) {
-            ww_print(text, ",\"members\":");
-            ww_print_members(text, entries[i].members);
-        }
-        ww_print(text, "}");
-    }
+    for (size_t i = 0; i < n; i++) ww_print_entry(text, i > 0 ? "," : "", entries[i]);
     ww_print(text, "]");
 }
 
@@ -253,6 +268,10 @@ static inline void ww_keep(struct ww *ww, const void *bytes, size_t size)
     ww_print_bytes(&ww->effects, bytes, size);
     ww_print(&ww->effects, "\"}");
 }
+
+/* With the next record: stores a value (deletes it if `bytes` is NULL), or replaces the retained entries. */
+static inline void ww_set_value(struct ww *ww, const char *name, const void *bytes, size_t size);
+static inline void ww_retain(struct ww *ww, const struct ww_retained *entries, size_t n);
 
 /* Describes a message to the checkers. */
 struct ww_info {

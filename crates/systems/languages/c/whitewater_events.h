@@ -1,4 +1,4 @@
-/* Parses events from Whitewater. Include whitewater.h instead of this file. */
+/* The parser and other internals of the client. Include whitewater.h instead of this file. */
 #ifndef WHITEWATER_EVENTS_H
 #define WHITEWATER_EVENTS_H
 
@@ -140,23 +140,29 @@ static inline struct ww_snapshot ww_read_snapshot(struct ww *ww)
     return snapshot;
 }
 
+static inline struct ww_entry ww_read_entry(struct ww *ww)
+{
+    struct ww_entry entry = {0, 0, {0, 0, 0}};
+    ww_expect(ww, '{');
+    while (ww_more(ww, '}')) {
+        const char *name = ww_name(ww);
+        if (strcmp(name, "term") == 0) {
+            entry.term = ww_number(ww);
+        } else if (strcmp(name, "command") == 0) {
+            entry.command = ww_read_command(ww);
+        } else {
+            entry.members = ww_read_members(ww);
+        }
+    }
+    return entry;
+}
+
 static inline void ww_read_log(struct ww *ww)
 {
     ww->log.size = 0;
     ww_expect(ww, '[');
     while (ww_more(ww, ']')) {
-        struct ww_entry entry = {0, 0, {0, 0, 0}};
-        ww_expect(ww, '{');
-        while (ww_more(ww, '}')) {
-            const char *name = ww_name(ww);
-            if (strcmp(name, "term") == 0) {
-                entry.term = ww_number(ww);
-            } else if (strcmp(name, "command") == 0) {
-                entry.command = ww_read_command(ww);
-            } else {
-                entry.members = ww_read_members(ww);
-            }
-        }
+        struct ww_entry entry = ww_read_entry(ww);
         memcpy(ww_room(&ww->log, sizeof entry), &entry, sizeof entry);
         ww->log.size += sizeof entry;
     }
@@ -174,6 +180,67 @@ static inline void ww_read_options(struct ww *ww)
         ww->option_values.size += sizeof option;
     }
 }
+
+/* ---- Named values and retained entries ---- */
+
+static inline void ww_set_value(struct ww *ww, const char *name, const void *bytes, size_t size)
+{
+    for (const char *at = name; *at != '\0'; at++) {
+        if (*at < ' ' || *at > '~' || *at == '"' || *at == '\\') {
+            ww_fail("a value's name must be printable ASCII without quotes or backslashes", name);
+        }
+    }
+    ww_begin(ww, "{\"set_value\":");
+    ww_print(&ww->effects, "[\"%s\",%s", name, bytes == NULL ? "null]}" : "\"");
+    if (bytes == NULL) return;
+    ww_print_bytes(&ww->effects, bytes, size);
+    ww_print(&ww->effects, "\"]}");
+}
+
+static inline void ww_retain(struct ww *ww, const struct ww_retained *entries, size_t n)
+{
+    ww_begin(ww, "{\"retain\":[");
+    for (size_t i = 0; i < n; i++) {
+        ww_print(&ww->effects, "%s[%" PRIu64, i > 0 ? "," : "", entries[i].index);
+        ww_print_entry(&ww->effects, ",", entries[i].entry);
+        ww_print(&ww->effects, "]");
+    }
+    ww_print(&ww->effects, "]}");
+}
+
+static inline void ww_read_values(struct ww *ww, struct ww_start *start)
+{
+    ww->values.size = 0;
+    for (ww_expect(ww, '{'); ww_more(ww, '}'); start->n_values++) {
+        struct ww_value value;
+        value.name = ww_name(ww);
+        /* The decoded bytes are shorter than their text, so they replace it in the line. */
+        char *place = ww->at;
+        value.size = ww_read_bytes(ww, &ww->message);
+        value.bytes = memcpy(place, ww->message.text, value.size);
+        memcpy(ww_room(&ww->values, sizeof value), &value, sizeof value);
+        ww->values.size += sizeof value;
+    }
+    start->values = (const struct ww_value *)(const void *)ww->values.text;
+}
+
+static inline void ww_read_retained(struct ww *ww, struct ww_start *start)
+{
+    ww->retained.size = 0;
+    for (ww_expect(ww, '['); ww_more(ww, ']'); start->n_retained++) {
+        struct ww_retained retained;
+        ww_expect(ww, '[');
+        retained.index = ww_number(ww);
+        ww_expect(ww, ',');
+        retained.entry = ww_read_entry(ww);
+        ww_expect(ww, ']');
+        memcpy(ww_room(&ww->retained, sizeof retained), &retained, sizeof retained);
+        ww->retained.size += sizeof retained;
+    }
+    start->retained = (const struct ww_retained *)(const void *)ww->retained.text;
+}
+
+/* ---- Event fields ---- */
 
 /* Returns 0 if `name` is not a field of the `start` event. */
 static inline int ww_read_start(struct ww *ww, struct ww_start *start, const char *name)
@@ -202,6 +269,12 @@ static inline int ww_read_start(struct ww *ww, struct ww_start *start, const cha
         ww_read_log(ww);
     } else if (strcmp(name, "kept") == 0) {
         start->kept_size = ww_read_bytes(ww, &ww->kept);
+    } else if (strcmp(name, "values") == 0) {
+        ww_read_values(ww, start);
+    } else if (strcmp(name, "retained") == 0) {
+        ww_read_retained(ww, start);
+    } else if (strcmp(name, "index_offset") == 0) {
+        ww_number(ww);
     } else {
         return 0;
     }
@@ -283,6 +356,9 @@ static inline void ww_write_hello(struct ww *ww)
     if (ww->waives != NULL) {
         ww_write_waivers(ww->waives);
     }
+    if (ww->election_timer != NULL) printf(",\"election_timer\":\"%s\"", ww->election_timer);
+    if (ww->index_offset != 0) printf(",\"index_offset\":%" PRIu32, ww->index_offset);
+    if (ww->skips_no_ops) printf(",\"skips_no_ops\":true");
     printf("%s%s}\n", ww->transfer ? ",\"transfer\":true" : "", ww->leases ? ",\"leases\":true" : "");
 }
 

@@ -2,34 +2,33 @@
 //!
 //! [`PAGE`] specifies the protocol, which mirrors [`Event`] and [`Effects`]. A node's log is reconstructed
 //! from its writes unless the program reports it explicitly.
+//!
+//! [`Event`]: whitewater_sim::replica::Event
 
 mod convert;
 mod errors;
 mod link;
+mod no_ops;
+mod offset;
 mod protocol;
+mod server;
 mod waivers;
 
 use crate::Listed;
-use crate::program::convert::{
-    command, command_shown, entry, entry_shown, info, members_shown, membership, named, node, shown,
-};
-use crate::program::errors::{QUOTED, blame, understood, unknown_option};
-use crate::program::link::{LAUNCH, Launch, Link, ask, begin};
-use crate::program::protocol::{
-    Answer, Effect, KnownTimer, Line, Outcome, Record, Start, State, Tail, Timer as Alarm,
-};
-use serde_json::value::RawValue;
+use crate::program::convert::{entry_shown, shown};
+use crate::program::errors::unknown_option;
+use crate::program::link::{LAUNCH, Launch, Link, begin};
+use crate::program::protocol::{Hello, Line, OwnTimer, Start};
+use crate::program::server::Server;
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
-use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::property::Property;
-use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
+use whitewater_check::types::Index;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::explore::fingerprint;
 use whitewater_sim::plan::{MEMBERS, PROGRAM, SystemConfig};
-use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
+use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported};
 use whitewater_sim::run::Simulation;
-use whitewater_sim::words::{HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
+use whitewater_sim::words::Snapshot;
 
 pub use crate::program::link::{Peer, Starter, declared_options, is_named, pause_at_next_event};
 pub use crate::program::protocol::schema;
@@ -45,8 +44,6 @@ pub const PYTHON: &[(&str, &str)] = &[
     ("raft.py", include_str!("../../languages/python/skeleton.py")),
     ("whitewater.py", include_str!("../../languages/python/whitewater.py")),
 ];
-
-type States = BTreeMap<String, StateName>;
 
 /// Starts a program, performs the `hello` handshake and returns it as a system. `typed` is its command line.
 ///
@@ -78,6 +75,7 @@ pub fn listed(typed: &str, start: Starter) -> Result<Listed, String> {
 struct Program {
     options: BTreeMap<String, u64>,
     abilities: Vec<Ability>,
+    hello: &'static Hello,
 }
 
 impl System for Program {
@@ -100,7 +98,7 @@ impl System for Program {
             (changes, Ability::Members),
         ];
         let abilities = abilities.into_iter().filter(|(has, _)| *has).map(|(_, ability)| ability).collect();
-        Ok(Self { options: choice.options.clone(), abilities })
+        Ok(Self { options: choice.options.clone(), abilities, hello })
     }
 
     fn waives() -> &'static [Property] {
@@ -124,29 +122,19 @@ impl System for Program {
                 Membership::default()
             }
         });
-        let mut server = Server {
-            node: boot.node,
-            look: Observation {
-                term: boot.hard_state.term,
-                commit_index: boot.snapshot.last_index,
-                last_applied: boot.snapshot.last_index,
-                last_index: boot.snapshot.last_index + boot.log.len() as Index,
-                ..Observation::default()
-            },
-            covered: (boot.snapshot.last_index, boot.snapshot.last_term),
-            log: boot.log.to_vec(),
-            progress: Vec::new(),
-            members,
-            leads_unheard: None,
-            strict_lease: false,
-            written: None,
-            nodes: boot.voters,
-        };
+        let mut server = Server::new(&boot, members, self.hello);
+        let offset = Index::from(self.hello.index_offset);
         // The name was attached when the state was captured.
         let state = String::from_utf8_lossy(effects.attached(boot.snapshot.state)).into_owned();
         let kept = String::from_utf8_lossy(effects.kept()).into_owned();
         let Snapshot { last_index, last_term, .. } = boot.snapshot;
-        let snapshot = protocol::Snapshot { last_index, last_term, state: state.as_str().into() };
+        let text =
+            |(name, value): (&str, &[u8])| (name.to_owned(), String::from_utf8_lossy(value).into_owned());
+        let snapshot = protocol::Snapshot {
+            last_index: last_index.saturating_add(offset),
+            last_term,
+            state: state.as_str().into(),
+        };
         let line = Line::Start(Start {
             node: shown(boot.node),
             now: effects.clock(),
@@ -160,6 +148,13 @@ impl System for Program {
             snapshot: (last_index > 0).then_some(snapshot),
             log: boot.log.iter().map(entry_shown).collect(),
             kept: Some(kept.as_str()).filter(|kept| !kept.is_empty()),
+            values: effects.stored_values().map(text).collect(),
+            retained: effects
+                .retained_entries()
+                .iter()
+                .map(|(index, it)| (*index, entry_shown(it)))
+                .collect(),
+            index_offset: (offset > 0).then_some(offset),
         });
         server.tell(&line, effects);
         server
@@ -168,285 +163,15 @@ impl System for Program {
     fn abilities(&self) -> &[Ability] {
         &self.abilities
     }
+
+    fn election_timer(&self) -> ElectionTimer {
+        match self.hello.election_timer {
+            None => ElectionTimer::Simulated,
+            Some(OwnTimer::Own) => ElectionTimer::Own,
+            Some(OwnTimer::Unforceable) => ElectionTimer::Unforceable,
+        }
+    }
 }
 
 /// Numbers with more than 53 bits do not survive in languages whose only numbers are floating.
 const LUCK_BITS: u32 = 11;
-
-/// What is known of one node: what it has said after its last step, and the log that it has written.
-#[derive(Debug)]
-struct Server {
-    node: NodeId,
-    look: Observation,
-    /// The last entry that the snapshot covers: its index and term.
-    covered: (Index, Term),
-    log: Vec<Entry>,
-    progress: Vec<Option<[Index; 2]>>,
-    members: Option<Membership>,
-    leads_unheard: Option<Nanos>,
-    strict_lease: bool,
-    /// The last term that the program has written in this step.
-    written: Option<Term>,
-    /// How many nodes there are.
-    nodes: u8,
-}
-
-/// A message: what it says to the checks, and what it says to the other node.
-#[derive(Clone, Default)]
-struct Packet {
-    info: MessageInfo,
-    message: Option<Box<RawValue>>,
-    /// Whether it may contain the name of a snapshot. Such names can differ from run to run.
-    may_name_state: bool,
-}
-
-impl Replica for Server {
-    type Message = Packet;
-
-    fn handle(&mut self, event: Event<'_, Packet>, effects: &mut Effects<'_, Self>) {
-        let (node, now) = (shown(self.node), effects.clock());
-        let line = match event {
-            Event::Timer(Timer::Election) => {
-                Line::Timer { node, now, timer: Alarm::Known(KnownTimer::Election) }
-            }
-            Event::Timer(Timer::Interval) => {
-                Line::Timer { node, now, timer: Alarm::Known(KnownTimer::Interval) }
-            }
-            Event::Message { from, message } => {
-                let message = message.message.as_deref().unwrap_or(RawValue::NULL);
-                Line::Message { node, now, from: shown(from), message }
-            }
-            Event::Request { command, read_only } => {
-                Line::Request { node, now, command: command_shown(command), read_only }
-            }
-            Event::Durable(token) => Line::Durable { node, now, token },
-            Event::DiskFailed => Line::DiskFailed { node, now },
-        };
-        self.tell(&line, effects);
-    }
-
-    fn describe(message: &Packet) -> MessageInfo {
-        message.info
-    }
-
-    fn fingerprint_of(packet: &Packet) -> Option<u64> {
-        (!packet.may_name_state).then(|| fingerprint(&packet.message.as_deref().map(RawValue::get)))
-    }
-
-    fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {
-        let timer = Alarm::Numbered(id);
-        self.tell(&Line::Timer { node: shown(self.node), now: effects.clock(), timer }, effects);
-    }
-
-    fn reconnected(&mut self, peer: NodeId, effects: &mut Effects<'_, Self>) {
-        let peer = shown(peer);
-        self.tell(&Line::Reconnected { node: shown(self.node), now: effects.clock(), peer }, effects);
-    }
-
-    fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
-        let to = shown(to);
-        self.tell(&Line::Transfer { node: shown(self.node), now: effects.clock(), to }, effects);
-    }
-
-    fn change_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        let members = members_shown(wanted);
-        self.tell(&Line::ChangeMembers { node: shown(self.node), now: effects.clock(), members }, effects);
-    }
-}
-
-impl Server {
-    /// Tells the program what has happened, and does what it answers.
-    fn tell(&mut self, line: &Line<'_>, effects: &mut Effects<'_, Self>) {
-        let panic = ask(line, effects, |text, states, effects| {
-            let answer: Answer<'_> = understood(text).unwrap_or_else(|trouble| {
-                let event = serde_json::to_string(line).unwrap_or_default();
-                blame(format!(
-                    "{trouble}\n        in response to {}",
-                    event.chars().take(QUOTED).collect::<String>()
-                ))
-            });
-            answer.effects.into_iter().for_each(|effect| self.carry_out(effect, states, effects));
-            match (answer.state, self.written.take()) {
-                (Some(state), _) => self.show(state),
-                (None, Some(term)) if term != self.look.term => blame(format!(
-                    "the response writes term {term} but the node last reported term {}; include `state`",
-                    self.look.term
-                )),
-                (None, _) => {}
-            }
-            if let Some(progress) = answer.progress {
-                self.progress = progress;
-            }
-            answer.panic
-        });
-        if let Some(why) = panic {
-            blame(why);
-        }
-        self.look.last_index = self.covered.0 + self.log.len() as Index;
-    }
-
-    fn carry_out(&mut self, effect: Effect<'_>, states: &mut States, effects: &mut Effects<'_, Self>) {
-        match effect {
-            Effect::Write(record) => self.write(record, states, effects),
-            Effect::Sync => effects.sync(),
-            Effect::SyncAsync(token) => effects.sync_async(token),
-            Effect::Send(sent) => {
-                let (to, info) = (node(sent.to), info(&sent));
-                if to == self.node || to.0 >= self.nodes {
-                    blame(format!(
-                        "cannot send to node {}; `to` must be another node, from 1 to {}",
-                        sent.to, self.nodes
-                    ));
-                }
-                effects.send_with(to, &info, |room| {
-                    *room = Packet {
-                        info,
-                        message: Some(sent.message.to_owned()),
-                        may_name_state: !states.is_empty(),
-                    };
-                });
-            }
-            Effect::SetElectionTimer => effects.set_election_timer(),
-            Effect::SetIntervalTimer(delay) => effects.set_interval_timer(delay),
-            Effect::SetTimer((id, delay)) => effects.set_timer(id, delay),
-            Effect::CancelTimer(Alarm::Known(KnownTimer::Election)) => effects.cancel_timer(Timer::Election),
-            Effect::CancelTimer(Alarm::Known(KnownTimer::Interval)) => effects.cancel_timer(Timer::Interval),
-            Effect::CancelTimer(Alarm::Numbered(id)) => effects.stop_timer(id),
-            Effect::Apply(applied) => {
-                let commands = applied.commands.iter().map(|text| text.as_deref().map(command));
-                effects.apply_all(applied.from, commands);
-            }
-            Effect::Reply(reply) => effects.reply(command(&reply.command), reply.index),
-            Effect::Refuse(refused) => {
-                effects.refuse(command(&refused.command), NotLeader { hint: refused.leader.map(node) });
-            }
-            Effect::Answer(text) => effects.answer(command(&text)),
-            Effect::Capture(name) => {
-                let state = effects.capture();
-                effects.attach(state, name.as_bytes());
-                if states.insert(name.clone().into_owned(), state).is_some() {
-                    blame(format!("duplicate `capture` name `{name}`; names must be unique within a run"));
-                }
-            }
-            Effect::Restore(snapshot) => effects.restore(named(&snapshot, states)),
-            Effect::Keep(text) => effects.keep(text.as_bytes()),
-            Effect::Halt => effects.halt(),
-            Effect::StoreChunk(chunk) => effects.store_chunk(chunk.last_index, chunk.number, chunk.count),
-            Effect::Transferred(protocol::Transferred { to, outcome }) => match outcome {
-                Outcome::Elected => effects.transfer_completed(node(to)),
-                Outcome::Done => effects.transferred(node(to), Transferred::Done),
-                Outcome::GaveUp => effects.transferred(node(to), Transferred::GaveUp),
-                Outcome::Refused => effects.transferred(node(to), Transferred::Refused),
-            },
-            Effect::MembersChanged(members) => effects.members_changed(membership(&members)),
-            Effect::ChangeRefused => effects.change_refused(),
-        }
-    }
-
-    /// Writes a record, and does the same to the log that is shown.
-    fn write(&mut self, record: Record<'_>, states: &States, effects: &mut Effects<'_, Self>) {
-        let hard_state = match (record.term, record.vote) {
-            (Some(term), vote) => Some(HardState { term, vote: vote.map(node) }),
-            (None, None) => None,
-            (None, Some(_)) => blame("`write` has `vote` but no `term`; write them together".to_owned()),
-        };
-        self.written = record.term.or(self.written);
-        let entries: Vec<Entry> = record.entries.iter().map(entry).collect();
-        if !entries.is_empty() && record.from.is_none() {
-            blame("`write` has `entries` but no `from`; set it to the first entry's index".to_owned());
-        }
-        let suffix = record.from.map(|from| (from, entries.as_slice()));
-        if let Some(snapshot) = record.snapshot {
-            let snapshot = named(&snapshot, states);
-            effects.write_snapshot(hard_state, snapshot, suffix);
-            self.cover(snapshot);
-        } else {
-            effects.write(hard_state, suffix);
-        }
-        if let Some((from, entries)) = suffix {
-            self.replace(from, entries);
-        }
-    }
-
-    /// A snapshot takes the place of the first entries.
-    fn cover(&mut self, Snapshot { last_index, last_term, .. }: Snapshot) {
-        let known = last_index.checked_sub(self.covered.0).filter(|count| *count <= self.log.len() as u64);
-        let is_same = known.is_some() && self.term(last_index) == Some(last_term);
-        self.log.drain(..known.map_or(self.log.len(), |count| count as usize));
-        self.covered = (last_index, last_term);
-        if !is_same {
-            self.changed(last_index + 1);
-        }
-    }
-
-    fn replace(&mut self, from: Index, entries: &[Entry]) {
-        let (first, next) = (self.covered.0 + 1, self.covered.0 + 1 + self.log.len() as Index);
-        if !(first..=next).contains(&from) {
-            blame(format!(
-                "entries cannot start at index {from}; `from` must be between {first} and {next} for this log"
-            ));
-        }
-        self.log.truncate((from - first) as usize);
-        self.log.extend_from_slice(entries);
-        self.changed(from);
-    }
-
-    fn changed(&mut self, from: Index) {
-        self.look.changed_from = Some(self.look.changed_from.map_or(from, |lowest| lowest.min(from)));
-    }
-
-    fn show(&mut self, state: State<'_>) {
-        self.look.role = match state.role {
-            protocol::Role::Follower => Role::Follower,
-            protocol::Role::Candidate => Role::Candidate,
-            protocol::Role::Leader => Role::Leader,
-        };
-        self.look.term = state.term;
-        self.look.commit_index = state.commit_index;
-        self.look.last_applied = state.last_applied;
-        self.leads_unheard = state.leads_unheard;
-        self.strict_lease = state.strict_lease;
-        if let Some(members) = &state.members {
-            self.members = Some(membership(members));
-        }
-        if let Some(Tail { from, entries }) = state.log {
-            let entries: Vec<Entry> = entries.iter().map(entry).collect();
-            self.replace(from, &entries);
-        }
-    }
-}
-
-impl Observe for Server {
-    fn look(&self) -> Observation {
-        self.look
-    }
-
-    fn entry(&self, index: Index) -> Entry {
-        self.log[(index - self.covered.0) as usize - 1]
-    }
-
-    fn snapshot(&self) -> (Index, Term) {
-        self.covered
-    }
-
-    fn seen(&mut self) {
-        self.look.changed_from = None;
-    }
-
-    fn progress(&self, peer: NodeId) -> Option<Progress> {
-        let [match_index, next_index] = (*self.progress.get(peer.slot())?)?;
-        (self.look.role == Role::Leader).then_some(Progress { match_index, next_index })
-    }
-
-    fn leads_unheard(&self) -> Option<Nanos> {
-        self.leads_unheard
-    }
-
-    fn has_strict_lease(&self) -> bool {
-        self.strict_lease
-    }
-
-    fn membership(&self) -> Option<Membership> {
-        self.members
-    }
-}

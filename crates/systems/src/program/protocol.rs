@@ -82,6 +82,15 @@ pub(super) struct Start<'a> {
     pub(super) log: Vec<Entry<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) kept: Option<&'a str>,
+    /// The durable values stored with `set_value`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) values: BTreeMap<String, String>,
+    /// The durable entries stored with `retain`, each with its index.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) retained: Vec<(Index, Entry<'a>)>,
+    /// The offset declared in `hello`, unless it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) index_offset: Option<Index>,
 }
 
 /// A timer: "election", "interval" or a number from 0 to 255.
@@ -149,6 +158,22 @@ pub(super) struct Hello {
     /// Whether the program handles the `pause` event.
     #[serde(default)]
     pub(super) debugger: bool,
+    /// Set if the nodes time their own elections.
+    pub(super) election_timer: Option<OwnTimer>,
+    /// The index before the first real entry. All indexes in events and responses include it.
+    #[serde(default)]
+    pub(super) index_offset: u32,
+    /// Whether `apply` may omit entries that have no client command.
+    #[serde(default)]
+    pub(super) skips_no_ops: bool,
+}
+
+/// Whether the `election` timer event makes a node's deadline expire (`own`) or not (`unforceable`).
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum OwnTimer {
+    Own,
+    Unforceable,
 }
 
 /// The response to any event other than `hello`. Effects happen in the order listed.
@@ -190,6 +215,9 @@ pub(super) enum Effect<'a> {
     Restore(Snapshot<'a>),
     #[serde(borrow)]
     Keep(Cow<'a, str>),
+    SetValue((String, Option<String>)),
+    #[serde(borrow)]
+    Retain(Vec<(Index, Entry<'a>)>),
     Halt,
     StoreChunk(Chunk),
     Transferred(Transferred),
@@ -366,6 +394,9 @@ mod tests {
             snapshot: None,
             log: Vec::new(),
             kept: None,
+            values: BTreeMap::new(),
+            retained: Vec::new(),
+            index_offset: None,
         };
         let timer = Timer::Known(KnownTimer::Election);
         let lines = [

@@ -14,6 +14,8 @@ type Effects struct {
 	log  line
 	// captured counts the calls to Capture in this run.
 	captured int
+	// stored is nil except in a node's first step.
+	stored *stored
 }
 
 // Record is an atomic disk write: a crash keeps all of it or none.

@@ -9,8 +9,9 @@ import (
 
 // event is a parsed line from Whitewater. Only the fields that apply to its name are set.
 type event struct {
-	name  []byte
-	start Start
+	name   []byte
+	start  Start
+	stored stored
 
 	node, from, peer, to int
 	now                  time.Duration
@@ -60,6 +61,10 @@ func (r *reader) field(event *event, name []byte) {
 		event.to = int(r.number())
 	case "members":
 		event.members = r.members()
+	case "values":
+		event.stored.values = r.values()
+	case "retained":
+		event.stored.retained = r.retained()
 	default:
 		r.setting(&event.start, name)
 	}

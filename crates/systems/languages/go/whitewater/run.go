@@ -23,7 +23,7 @@ type process struct {
 // cluster has the nodes of one run.
 type cluster struct {
 	program Program
-	waivers []Waiver
+	config  Config
 	// nodes is indexed by node ID; index 0 is unused.
 	nodes   []*process
 	event   event
@@ -40,6 +40,11 @@ func Run(program Program) {
 
 // RunWithWaivers is Run for an algorithm that breaks some protocol invariants by design.
 func RunWithWaivers(program Program, waivers ...Waiver) {
+	RunWith(program, Config{Waivers: waivers})
+}
+
+// RunWith is Run with optional settings.
+func RunWith(program Program, config Config) {
 	// Reserve stdout for the protocol.
 	output := os.Stdout
 	os.Stdout = os.Stderr
@@ -47,15 +52,15 @@ func RunWithWaivers(program Program, waivers ...Waiver) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(1000)
 	}
-	if err := serve(program, os.Stdin, output, waivers...); err != nil {
+	if err := serve(program, os.Stdin, output, config); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func serve(program Program, input io.Reader, output io.Writer, waivers ...Waiver) error {
+func serve(program Program, input io.Reader, output io.Writer, config Config) error {
 	lines := bufio.NewReaderSize(input, 1<<16)
-	cluster := cluster{program: program, waivers: waivers}
+	cluster := cluster{program: program, config: config}
 	for {
 		text, err := lines.ReadSlice('\n')
 		if err == bufio.ErrBufferFull {
@@ -97,6 +102,9 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 		c.hello()
 	case "run":
 		c.nodes, c.effects.captured = nil, 0
+		if c.config.NewRun != nil {
+			c.config.NewRun()
+		}
 	default:
 		c.step()
 	}
@@ -116,20 +124,13 @@ func (c *cluster) hello() {
 	c.answer.raw("]")
 	c.answer.truth("transfer", c.program.Transfer)
 	c.answer.truth("leases", c.program.Leases)
-	if len(c.waivers) > 0 {
-		c.answer.key("waives")
-		c.answer.raw("{")
-		for _, waiver := range c.waivers {
-			c.answer.text(waiver.Property, waiver.Reason)
-		}
-		c.answer.raw("}")
-	}
+	c.config.declare(&c.answer)
 }
 
 // step delivers the event to its node and encodes the effects and state changes.
 func (c *cluster) step() {
 	event, do := &c.event, &c.effects
-	do.now, do.list, do.log = event.now, do.list[:0], do.log[:0]
+	do.now, do.list, do.log, do.stored = event.now, do.list[:0], do.log[:0], nil
 	if string(event.name) == "start" {
 		c.start()
 	} else {
@@ -146,9 +147,9 @@ func (c *cluster) step() {
 
 func (c *cluster) start() {
 	start := &c.event.start
-	start.Node = c.event.node
+	start.Node, c.effects.stored = c.event.node, &c.event.stored
 	process := &process{voters: start.Voters}
-	before := State{Term: start.Term}
+	before := State{Term: start.Term, CommitIndex: c.config.IndexOffset, LastApplied: c.config.IndexOffset}
 	if start.Snapshot != nil {
 		before.CommitIndex, before.LastApplied = start.Snapshot.LastIndex, start.Snapshot.LastIndex
 		c.effects.Restore(*start.Snapshot)

@@ -32,7 +32,7 @@ func answers(t *testing.T, node *recorder, lines ...string) []string {
 		return node
 	}}
 	var output bytes.Buffer
-	if err := serve(program, strings.NewReader(strings.Join(lines, "\n")+"\n"), &output); err != nil {
+	if err := serve(program, strings.NewReader(strings.Join(lines, "\n")+"\n"), &output, Config{}); err != nil {
 		t.Fatal(err)
 	}
 	return strings.Split(strings.TrimSuffix(output.String(), "\n"), "\n")
@@ -170,7 +170,7 @@ func TestMessages(t *testing.T) {
 }
 
 func TestHelloListsWaivers(t *testing.T) {
-	c := cluster{program: Program{Name: "x"}, waivers: []Waiver{{Property: "terms_go_up", Reason: `a "b"`}}}
+	c := cluster{program: Program{Name: "x"}, config: Config{Waivers: []Waiver{{Property: "terms_go_up", Reason: `a "b"`}}}}
 	c.hello()
 	if got := string(c.answer); !strings.Contains(got, `"waives":{"terms_go_up":"a \"b\""}`) {
 		t.Errorf("hello is %s", got)

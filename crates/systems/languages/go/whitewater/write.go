@@ -63,19 +63,22 @@ func (l *line) entries(entries []Entry) {
 	l.key("entries")
 	l.raw("[")
 	for i := range entries {
-		entry := &entries[i]
-		l.comma()
-		l.raw("{")
-		l.number("term", entry.Term)
-		if entry.Members != nil {
-			l.key("members")
-			l.members(entry.Members)
-		} else if entry.Command != "" {
-			l.text("command", entry.Command)
-		}
-		l.raw("}")
+		l.entry(&entries[i])
 	}
 	l.raw("]")
+}
+
+func (l *line) entry(entry *Entry) {
+	l.comma()
+	l.raw("{")
+	l.number("term", entry.Term)
+	if entry.Members != nil {
+		l.key("members")
+		l.members(entry.Members)
+	} else if entry.Command != "" {
+		l.text("command", entry.Command)
+	}
+	l.raw("}")
 }
 
 func (l *line) snapshot(snapshot *Snapshot) {

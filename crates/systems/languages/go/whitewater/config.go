@@ -1,0 +1,48 @@
+package whitewater
+
+// Config holds the optional settings of RunWith. Use field names in its literals: it may gain fields.
+type Config struct {
+	// Waivers are the protocol invariants that the algorithm breaks by design.
+	Waivers []Waiver
+	// NewRun is called before each run, to reset state that lives outside the nodes.
+	NewRun func()
+	// ElectionTimer is set if the nodes time their own elections.
+	ElectionTimer ElectionTimer
+	// IndexOffset is the index before the first real entry. All indexes sent and received include it.
+	IndexOffset uint64
+	// SkipsNoOps is true if Apply is called only for client commands. Whitewater applies the other entries.
+	SkipsNoOps bool
+
+	_ struct{}
+}
+
+// ElectionTimer says how a scenario forces an election timeout on nodes that never call SetElectionTimer.
+type ElectionTimer string
+
+const (
+	// OwnTimer nodes make their deadline expire when they receive the Election timer.
+	OwnTimer ElectionTimer = "own"
+	// UnforceableTimer nodes cannot do that. Scenarios that depend on it are refused.
+	UnforceableTimer ElectionTimer = "unforceable"
+)
+
+// declare adds the settings to the response to hello.
+func (c *Config) declare(hello *line) {
+	if len(c.Waivers) > 0 {
+		hello.key("waives")
+		hello.raw("{")
+		for _, waiver := range c.Waivers {
+			hello.text(waiver.Property, waiver.Reason)
+		}
+		hello.raw("}")
+	}
+	if c.ElectionTimer != "" {
+		hello.text("election_timer", string(c.ElectionTimer))
+	}
+	if c.IndexOffset > 0 {
+		hello.number("index_offset", c.IndexOffset)
+	}
+	if c.SkipsNoOps {
+		hello.truth("skips_no_ops", true)
+	}
+}

@@ -1,0 +1,126 @@
+"""Checks the protocol features for wrapped libraries, on variants of the example Raft.
+
+    python3 test_wrapping.py PATH_OF_WHITEWATER
+
+With `--node VARIANT` instead, this file is the program under test.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterable
+from pathlib import Path
+
+from raft import Raft
+from whitewater import Entry, Snapshot, play
+
+VARIANT = sys.argv[-1]
+OFFSET = 7
+booted: set[int] = set()
+
+
+class Shifted(Raft):
+    def count_votes(self) -> None:
+        super().count_votes()
+        if self.role == "leader":
+            self.match_index = dict.fromkeys(self.peers, OFFSET)
+
+    def restore(self, snapshot: Snapshot) -> None:
+        if snapshot.state:
+            super().restore(snapshot)
+
+
+class Wrapped(Raft):
+    """Applies only commands, ends its snapshots at a command, and retains their last entry."""
+
+    last_command = 0
+
+    def started(self) -> None:
+        assert self.now > 0 or self.id not in booted, "`new_run` was not called"
+        booted.add(self.id)
+        index, term, _ = self.snapshot
+        assert self.stored_values == ({"index": str(index)} if index else {})
+        assert self.retained_entries == ({index: Entry(term)} if index else {})
+        super().started()
+
+    def apply(self, first: int, commands: Iterable[str | None]) -> None:
+        for index, command in enumerate(commands, first):
+            if command and not (VARIANT == "skips-command" and index == 3):
+                super().apply(index, [command])
+                self.last_command = index
+
+    def reply(self, command: str, index: int) -> None:
+        if index <= self.last_command:
+            super().reply(command, index)
+
+    def take_snapshot(self) -> None:
+        index = self.last_command - (VARIANT == "early-snapshot")
+        if index > self.snapshot.last_index:
+            self.begin_log_with(Snapshot(index, self.term_at(index), self.capture()), self.entries_from(index + 1))
+
+    def begin_log_with(self, snapshot: Snapshot, entries: list[Entry]) -> None:
+        index, term, _ = self.snapshot = snapshot
+        self.log = [Entry(term), *entries]
+        values = {"index": str(index), "absent": None}
+        self.write(snapshot=snapshot, first=index + 1, entries=entries, values=values, retained={index: Entry(term)})
+
+
+class Passive(Raft):
+    """Starts an election only when a timeout is forced."""
+
+    def set_election_timer(self) -> None:
+        pass
+
+
+def check(variant: str, arguments: str, status: int, expected: str = "") -> str:
+    """Runs Whitewater on a variant, verifies the exit status and the output, and returns the output."""
+    program = shlex.join([sys.executable, str(Path(__file__).resolve()), "--node", variant])
+    command = [str(Path(sys.argv[1]).resolve()), *arguments.split(), "--program", program]
+    with tempfile.TemporaryDirectory() as folder:
+        ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=120)
+    output = ended.stdout + ended.stderr
+    assert ended.returncode == status and expected in " ".join(output.split()), (ended.returncode, output[-3000:])
+    print(f"ok   wrapping: {variant}: {arguments}")
+    return output
+
+
+def main() -> None:
+    snapshots = 'campaign/small -j1 --set system={"program":{"snapshot_every":3}}'
+    plain, shifted = (
+        re.findall(r'"digest": ?"\w+"', check(variant, f"run {snapshots} --seeds 4 --format json", 0))
+        for variant in ("plain", "shifted")
+    )
+    assert plain and plain == shifted, "an index offset must not change a run"
+
+    check("wrapped", f"fuzz {snapshots} --no-shrink --seeds 10", 0)
+    for bug in ("skips-command", "early-snapshot"):
+        check(bug, f"fuzz {snapshots} --no-shrink --seeds 2", 1, "state_machine_safety")
+
+    forced = (
+        "run election/first-leader --seed 1 --trace full --set expect=[] --set settle=false "
+        '--set timeline=[{"at":"1ms","do":{"timeout":{"node":"n2"}}}]'
+    )
+    check("own", forced, 0, "election timeout")
+    check("unforceable", forced, 2, "`timeout` has no effect")
+    check("unforceable", "explore", 2, "`timeout` has no effect")
+    chaos = '--set chaos=[{"every":"20ms","pick":[{"do":{"timeout":{"node":"n2"}}}]}]'
+    check("unforceable", f"{forced} {chaos}", 0, "`timeout` has no effect")
+
+
+if __name__ == "__main__":
+    if sys.argv[1] != "--node":
+        main()
+    elif VARIANT == "plain":
+        play(Raft, options=["snapshot_every"])
+    elif VARIANT == "shifted":
+        play(Shifted, options=["snapshot_every"], index_offset=OFFSET)
+    elif VARIANT == "own":
+        play(Passive, election_timer="own")
+    elif VARIANT == "unforceable":
+        play(Raft, election_timer="unforceable")
+    else:
+        play(Wrapped, options=["snapshot_every"], skips_no_ops=True, new_run=booted.clear)
