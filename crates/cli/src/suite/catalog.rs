@@ -21,6 +21,8 @@ pub(crate) struct Entry {
     /// Whether it is left out if its share does not pay for one run. The others always run at least once.
     pub(crate) is_optional: bool,
     needs: Needs,
+    /// Whether its script depends on the action `timeout`.
+    forces_timeout: bool,
 }
 
 /// What a system must declare for a scenario to be worth running.
@@ -41,16 +43,17 @@ const fn scenario(source: &'static str, cost: u64) -> Entry {
 }
 
 const fn campaign(source: &'static str, cost: u64, share: u64) -> Entry {
-    Entry { source, cost, is_busy: false, share, is_optional: false, needs: Needs::Nothing }
+    let needs = Needs::Nothing;
+    Entry { source, cost, is_busy: false, share, is_optional: false, needs, forces_timeout: false }
 }
 
 /// All entries, in the order in which they start.
 pub(crate) const ENTRIES: &[Entry] = &[
     scenario("reads", 1_000),
     scenario("election/first-leader", 1_200),
-    scenario("election/split-vote", 950),
-    scenario("election/stale-log", 240),
-    scenario("paper/figure-7", 350),
+    scenario("election/split-vote", 950).forcing_timeout(),
+    scenario("election/stale-log", 240).forcing_timeout(),
+    scenario("paper/figure-7", 350).forcing_timeout(),
     scenario("client/impatient", 1_800),
     scenario("client/retry-once", 2_000),
     scenario("clock/fast-clock", 3_300),
@@ -63,7 +66,7 @@ pub(crate) const ENTRIES: &[Entry] = &[
     scenario("leadership/rolling-upgrade", 5_300).needing(Needs::Action("transfer")),
     scenario("membership/dead-server-replaced", 3_200).needing(MEMBERS),
     scenario("membership/from-one-to-five", 5_000).needing(MEMBERS),
-    scenario("membership/removed-server-returns", 2_900).needing(MEMBERS),
+    scenario("membership/removed-server-returns", 2_900).forcing_timeout().needing(MEMBERS),
     scenario("replication/snapshot-on-demand", 2_200).needing(Needs::Action("snapshot")),
     scenario("client/hot-key", 5_400).optional(),
     scenario("clock/drift", 6_800).optional(),
@@ -117,6 +120,10 @@ impl Entry {
         Self { needs, ..self }
     }
 
+    const fn forcing_timeout(self) -> Self {
+        Self { forces_timeout: true, ..self }
+    }
+
     const fn busy(self) -> Self {
         Self { is_busy: true, ..self }
     }
@@ -155,6 +162,9 @@ impl Entry {
 
     /// What the scenario needs and the system lacks.
     pub(crate) fn missing(&self, probe: &mut Probe) -> Option<String> {
+        if self.forces_timeout && !probe.has_action("timeout") {
+            return Some("the action `timeout`".to_owned());
+        }
         match self.needs {
             Needs::Nothing => None,
             Needs::All(names) => {

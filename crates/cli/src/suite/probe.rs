@@ -44,7 +44,7 @@ impl Probe {
         })
     }
 
-    /// Returns true if the system supports the action `transfer` or `snapshot`.
+    /// Returns true if the system supports the action `transfer`, `snapshot` or `timeout`.
     pub(crate) fn has_action(&mut self, name: &str) -> bool {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
         self.runner.refusal(&plan(self.system, &[action])).is_none()

@@ -112,6 +112,18 @@ fn a_skeleton_is_written_once() {
     assert!(code == Some(2) && said.contains("mine already exists; choose another name"), "{said}");
 }
 
+#[test]
+fn a_go_project_overwrites_nothing() {
+    let folder = folder("program-new-go");
+    let new = |args: &[&str]| told(&process(args).current_dir(&folder).output().expect("it starts"));
+    assert_eq!(new(&["new", "mine", "--language", "go"]).0, Some(0));
+    assert!(folder.join("mine/whitewater/simbuild/overlay/runtime.go.txt").is_file());
+    for (language, expected) in [("go", "mine already exists"), ("python", "pass --language go")] {
+        let (code, _, said) = new(&["new", "mine", "--language", language, "--kit", "6.5840"]);
+        assert!(code == Some(2) && said.contains(expected), "{said}");
+    }
+}
+
 /// The log lines in a text trace, each with its step.
 fn logged(trace: &str) -> Vec<(u64, String)> {
     let parse = |line: &str| {

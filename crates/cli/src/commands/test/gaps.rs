@@ -39,6 +39,9 @@ pub(super) fn record(suite: &mut Suite, rows: &[Row<'_>], system: &Listed, probe
         let how = if is_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
         suite.omit("leadership transfer", format!("if implemented, declare {how}"));
     }
+    if !probe.has_action("timeout") {
+        suite.omit("forced election timeouts", "the election timer is declared unforceable");
+    }
     for (option, feature) in FEATURES.into_iter().filter(|(option, _)| drawn.get(*option) == Some(&(0, 0))) {
         suite.omit(feature, format!("{option} is always 0; allow other values"));
     }
