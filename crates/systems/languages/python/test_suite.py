@@ -16,7 +16,7 @@ from pathlib import Path
 HERE = Path(__file__).parent
 
 
-def check(old: str, new: str, scenario: str, code: int, expected: str) -> None:
+def check(old: str, new: str, scenario: str, code: int, expected: str, *flags: str) -> None:
     """Edits raft.py, runs one scenario of the suite, and checks the exit code and the output."""
     source = (HERE / "raft.py").read_text(encoding="utf-8")
     assert old in source, old
@@ -26,6 +26,7 @@ def check(old: str, new: str, scenario: str, code: int, expected: str) -> None:
         program = json.dumps(shlex.join([sys.executable, "raft.py"]))
         Path(folder, "whitewater.toml").write_text(f"program = {program}\n", encoding="utf-8")
         command = [str(Path(sys.argv[1]).resolve()), "test", "-k", scenario, "--fail-fast", "--no-shrink"]
+        command += flags
         ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=300)
     assert ended.returncode == code and expected in ended.stdout, ended
     print(f"ok   test: {expected}")
@@ -39,4 +40,5 @@ if __name__ == "__main__":
     # The bug of figure 8 needs small batches, so this fails only if the option is drawn.
     check("self.term_at(index) == self.term and self.is_majority", "self.is_majority", "small", 1, "older term")
     check('options=["', 'options=["cache_size", "', "reads", 0, "not tested: other values of cache_size;")
-    check("play(Raft", DROPS_READS, "reads", 3, "reads do not complete")
+    check("play(Raft", DROPS_READS, "reads", 3, "read did not complete")
+    check("play(Raft", DROPS_READS, "reads", 3, "reads do not complete", "--waive", "progress")
