@@ -1,0 +1,135 @@
+package goroutines
+
+import (
+	"fmt"
+	"path"
+	"runtime"
+	"strings"
+	"time"
+
+	ww "whitewater"
+)
+
+// Process is a node from one start to the next crash. Only its own goroutines may use it.
+type Process struct {
+	// Start has the node's settings, and what it recovered from its disk.
+	Start ww.Start
+	// Do reports applied entries, snapshots and results. Use Process for messages and writes, and package time
+	// for timers.
+	Do *ww.Effects
+
+	cluster   *cluster
+	scheduler scheduler
+	restarts  uint64
+	server    Server
+	booted    chan struct{}
+	state     ww.State
+	panicText string
+	// The clock starts at offset and runs at rate/normalRate. wakeAt is the time on it for which wakeTimer is set.
+	offset, rate, wakeAt time.Duration
+	storage
+}
+
+const (
+	wakeTimer  ww.Timer = 0
+	normalRate          = 64
+)
+
+// restart replaces a node's process. A crashed process gets no events, so it need not be killed earlier.
+func (c *cluster) restart(start ww.Start, do *ww.Effects) *Process {
+	p := &Process{Start: start, Do: do, cluster: c, rate: normalRate}
+	if old := c.processes[start.Node]; old != nil {
+		old.scheduler.Kill()
+		p.restarts = old.restarts + 1
+	}
+	// Nodes that seed a generator with the time must get different numbers.
+	p.offset = time.Duration(start.Luck % uint64(time.Second))
+	if own, scenario := c.config.MaxElectionTimeout, start.ElectionTimeout[1]; own > 0 && scenario > 0 {
+		p.rate = (own*normalRate + scenario - 1) / scenario
+	}
+	p.recoverStorage()
+	p.scheduler = newScheduler(start.Luck^p.restarts<<40, p.recordPanic)
+	c.processes[start.Node] = p
+	return p
+}
+
+// Option returns the value of one of Program.Options, or fallback if the scenario does not set it.
+func (p *Process) Option(name string, fallback uint64) uint64 {
+	if value, ok := p.Start.Options[name]; ok {
+		return value
+	}
+	return fallback
+}
+
+// toScenario converts a duration on the process's clock, rounding up.
+func (p *Process) toScenario(d time.Duration) time.Duration {
+	return (d*normalRate + p.rate - 1) / p.rate
+}
+
+// handle is step for a function that needs the server.
+func (p *Process) handle(f func()) {
+	p.step(func() {
+		<-p.booted
+		f()
+	})
+}
+
+// step starts f unless it is nil, runs all goroutines until they block, and reads the resulting state.
+func (p *Process) step(f func()) {
+	now := p.offset + p.Do.Now()*p.rate/normalRate
+	p.runUntilBlocked(now, f)
+	if p.wroteTerm {
+		// A node may adopt a term only after persisting it. The protocol then needs the unchanged state, which
+		// the client omits unless it has a log to report.
+		p.Do.ShowLog(p.lastIncluded(p.written)+uint64(len(p.written.Log))+1, nil)
+		p.wroteTerm = false
+	}
+	returned := false
+	wakeAt := p.runUntilBlocked(now, func() { p.state, returned = p.readState(), true })
+	if !returned {
+		panic("Server.State blocked; read the fields without locking, because no other goroutine is running")
+	}
+	if wakeAt != 0 && wakeAt != p.wakeAt {
+		delay := wakeAt - now
+		if delay > time.Hour { // A sleep of math.MaxInt64 must not overflow.
+			delay = time.Hour
+		}
+		p.Do.SetTimer(wakeTimer, p.toScenario(delay))
+	}
+	p.wakeAt = wakeAt
+}
+
+func (p *Process) runUntilBlocked(now time.Duration, f func()) (nextTimer time.Duration) {
+	next := p.scheduler.Step(int64(now), f)
+	if p.panicText != "" {
+		panic(p.panicText)
+	}
+	return time.Duration(next)
+}
+
+func (p *Process) readState() ww.State {
+	if p.server != nil {
+		return p.server.State()
+	}
+	index := p.lastIncluded(p.written)
+	return ww.State{Term: p.written.Term, CommitIndex: index, LastApplied: index}
+}
+
+// recordPanic runs on the panicking goroutine. It keeps the first panic, which would have ended a real process.
+func (p *Process) recordPanic(value any) {
+	if p.panicText != "" {
+		return
+	}
+	p.panicText = fmt.Sprint("in a goroutine: ", value)
+	calls := make([]uintptr, 30)
+	frames := runtime.CallersFrames(calls[:runtime.Callers(2, calls)])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		owner, _, _ := strings.Cut(frame.Function, ".")
+		if owner != "runtime" && owner != "reflect" && owner != "whitewater/goroutines" {
+			function := strings.ReplaceAll(frame.Function, "%2e", ".")
+			p.panicText += fmt.Sprintf("\n  at %s (%s:%d)", function, path.Base(frame.File), frame.Line)
+		}
+	}
+}

@@ -1,0 +1,176 @@
+// Package goroutines tests a Raft that uses goroutines, package time, blocking RPCs and blocking storage.
+//
+// Each node is a Process with its own clock. Its goroutines run one at a time, each until it blocks, in an order
+// that the seed decides, so an adapter needs no locks. A crash ends them without running deferred calls.
+//
+// Build the program with `go run whitewater/simbuild`. See goroutines.md in the manual for the limits.
+package goroutines
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"time"
+
+	ww "whitewater"
+)
+
+// Server adapts one node. Every call gets its own goroutine and, except for State, may block.
+//
+// A Server may also implement Elector, Transferrer, Changer, and whitewater's Tracker, QuorumChecker and
+// LeaseHolder. The last three may only read fields.
+type Server interface {
+	// Serve handles an RPC, and returns the reply with its description for the checks. A nil reply is not sent.
+	Serve(from int, request any) (reply any, description ww.Message)
+	// Request handles a client command. Report the result with Do.Reply, Do.Answer or Do.Refuse.
+	Request(command string, readOnly bool)
+	// State is called when all other goroutines are blocked. It must not take a lock that they may hold.
+	State() ww.State
+}
+
+// Elector is for servers that support the scenario action `timeout`.
+type Elector interface {
+	// ForceTimeout does what the node does when its election timer expires.
+	ForceTimeout()
+}
+
+// Transferrer is for servers that support leadership transfer. Report the result with Do.Transferred.
+type Transferrer interface{ Transfer(to int) }
+
+// Changer is for servers with the option "members". Report with Do.MembersChanged or Do.ChangeRefused.
+type Changer interface{ ChangeMembers(members ww.Members) }
+
+// Config describes the implementation under test.
+type Config struct {
+	// Program's Start and Transfer are set by Run.
+	Program ww.Program
+	// Client's ElectionTimer is set by Run.
+	Client ww.Config
+	// DropDuplicates serves a request at most once, like RPC over TCP.
+	DropDuplicates bool
+	// MaxElectionTimeout is for a Raft whose timeouts are constants. If it is set, clocks run at a rate that
+	// makes it equal to the scenario's max election timeout.
+	MaxElectionTimeout time.Duration
+}
+
+// scheduler is the type Sim that simbuild adds to package runtime.
+type scheduler interface {
+	Step(now int64, f func()) (nextTimer int64)
+	Kill()
+}
+
+// newScheduler is nil in an ordinary build, which editors and `go vet` use.
+var newScheduler func(seed uint64, onPanic func(any)) scheduler
+
+// cluster is the state of one run.
+type cluster struct {
+	config    Config
+	processes map[int]*Process
+	// packets stay in this program. The simulated network carries their indexes.
+	packets []*packet
+}
+
+// Run hosts all nodes until stdin is closed. Call it from main.
+//
+// boot starts a node, at first and after every crash. It may block; RPCs and requests wait until it returns.
+// S must be the server's concrete type, because its methods determine what the program declares.
+func Run[S Server](config Config, boot func(*Process) S) {
+	var zero S
+	if any(zero) == nil {
+		exit("the function passed to goroutines.Run returns an interface; return the server's concrete type")
+	}
+	if newScheduler == nil {
+		exit("this program needs the deterministic runtime; build it with `go run whitewater/simbuild`")
+	}
+	runtime.GOMAXPROCS(1)
+	// Modules older than Go 1.23 default to timers that ignore the simulated clock.
+	os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",asynctimerchan=0")
+
+	c := &cluster{config: config, processes: map[int]*Process{}}
+	program, client := config.Program, config.Client
+	client.NewRun, client.ElectionTimer = c.reset, ww.UnforceableTimer
+	if _, ok := any(zero).(Elector); ok {
+		client.ElectionTimer = ww.OwnTimer
+	}
+	_, program.Transfer = any(zero).(Transferrer)
+	program.Start = func(start ww.Start, do *ww.Effects) ww.Node {
+		p := c.restart(start, do)
+		p.step(func() {
+			p.booted = make(chan struct{})
+			p.server = boot(p)
+			close(p.booted)
+		})
+		if _, ok := any(zero).(ww.Tracker); ok {
+			return trackingNode{node{p}}
+		}
+		return node{p}
+	}
+	ww.RunWith(program, client)
+}
+
+func exit(message string) {
+	fmt.Fprintln(os.Stderr, "error:", message)
+	os.Exit(2)
+}
+
+func (c *cluster) reset() {
+	for _, p := range c.processes {
+		p.scheduler.Kill()
+	}
+	c.processes, c.packets = map[int]*Process{}, nil
+	if c.config.Client.NewRun != nil {
+		c.config.Client.NewRun()
+	}
+}
+
+// node passes the client's events to a Process.
+type node struct{ *Process }
+
+func (n node) State() ww.State { return n.state }
+
+func (n node) Timer(timer ww.Timer, _ *ww.Effects) {
+	if timer == ww.Election {
+		n.handle(func() { n.server.(Elector).ForceTimeout() })
+		return
+	}
+	n.wakeAt = 0
+	n.step(nil)
+}
+
+func (n node) Message(from int, body []byte, _ *ww.Effects) {
+	n.step(func() { n.receive(from, body) })
+}
+
+func (n node) Durable(token uint64, _ *ww.Effects) {
+	n.step(func() { n.synced(token) })
+}
+
+func (n node) Request(command string, readOnly bool, _ *ww.Effects) {
+	n.handle(func() { n.server.Request(command, readOnly) })
+}
+
+func (n node) Transfer(to int, _ *ww.Effects) {
+	n.handle(func() { n.server.(Transferrer).Transfer(to) })
+}
+
+func (n node) ChangeMembers(members ww.Members, _ *ww.Effects) {
+	n.handle(func() { n.server.(Changer).ChangeMembers(members) })
+}
+
+func (n node) LeadsUnheard() time.Duration {
+	if checker, ok := n.server.(ww.QuorumChecker); ok {
+		return n.toScenario(checker.LeadsUnheard())
+	}
+	return 0
+}
+
+func (n node) HasStrictLease() bool {
+	holder, ok := n.server.(ww.LeaseHolder)
+	return ok && holder.HasStrictLease()
+}
+
+type trackingNode struct{ node }
+
+func (n trackingNode) Progress(peer int) (match, next uint64) {
+	return n.server.(ww.Tracker).Progress(peer)
+}

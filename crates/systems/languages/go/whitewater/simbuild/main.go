@@ -1,0 +1,133 @@
+// Command simbuild compiles a program that uses whitewater/goroutines, with a deterministic Go runtime:
+//
+//	go run whitewater/simbuild -o raft .
+//
+// It passes patched copies of some standard library files to `go build -overlay`. The Go installation is not
+// modified. Arguments after `--` go to `go build`.
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+var (
+	output  = flag.String("o", "raft", "the `file` to write")
+	tags    = flag.String("tags", "", "additional build `tags`, separated by commas")
+	include = flag.String("include", "", "`folders` to compile as if copied into this one, separated by commas")
+	exclude = flag.String("exclude", "", "`names` of files that -include omits, separated by commas")
+)
+
+func main() {
+	flag.Parse()
+	if err := build(); err != nil {
+		fmt.Fprintln(os.Stderr, "error:", err)
+		os.Exit(1)
+	}
+}
+
+// toolchain is part of the output of `go env`.
+type toolchain struct{ GOVERSION, GOROOT, GOMODCACHE, GOARCH string }
+
+func (t toolchain) release() (release, error) {
+	major, rest, _ := strings.Cut(t.GOVERSION, ".")
+	minor, _, _ := strings.Cut(rest, ".")
+	found, ok := releases[major+"."+minor]
+	switch {
+	case !ok:
+		return found, fmt.Errorf("%s in %s is not supported: testing goroutines needs the runtime of %s; "+
+			"install one from https://go.dev/dl and put it first on PATH", t.GOVERSION, t.GOROOT, supported)
+	case t.GOMODCACHE != "" && strings.HasPrefix(t.GOROOT, t.GOMODCACHE+string(filepath.Separator)):
+		return found, fmt.Errorf("%s is in the module cache, where Go forbids overlays; "+
+			"install %s from https://go.dev/dl and put it first on PATH", t.GOROOT, supported)
+	case t.GOARCH != "amd64" && t.GOARCH != "arm64":
+		return found, fmt.Errorf("GOARCH=%s is not supported; use amd64 or arm64", t.GOARCH)
+	}
+	return found, nil
+}
+
+func goCommand(arguments ...string) *exec.Cmd {
+	command := exec.Command("go", arguments...)
+	command.Env, command.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	return command
+}
+
+func build() error {
+	var tools toolchain
+	text, err := goCommand("env", "-json", "GOVERSION", "GOROOT", "GOMODCACHE", "GOARCH").Output()
+	if err == nil {
+		err = json.Unmarshal(text, &tools)
+	}
+	if err != nil {
+		return fmt.Errorf("go env: %w", err)
+	}
+	folder, err := os.MkdirTemp("", "whitewater-overlay")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(folder)
+	overlay, err := writeOverlay(tools, folder)
+	if err != nil {
+		return err
+	}
+	arguments := []string{"build", "-buildvcs=false", "-overlay", overlay, "-tags", "whitewater," + *tags}
+	arguments = append(append(arguments, "-o", *output), flag.Args()...)
+	if err := goCommand(arguments...).Run(); err != nil {
+		return fmt.Errorf("go build: %w", err)
+	}
+	return nil
+}
+
+// writeOverlay returns the file for `go build -overlay`. Go's build cache depends on contents, not on folder.
+func writeOverlay(tools toolchain, folder string) (string, error) {
+	release, err := tools.release()
+	if err != nil {
+		return "", err
+	}
+	src := filepath.Join(tools.GOROOT, "src")
+	files, err := release.patchedFiles(src)
+	if err != nil {
+		return "", err
+	}
+	replace, err := includedFiles()
+	if err != nil {
+		return "", err
+	}
+	for name, text := range files {
+		path := filepath.Join(folder, strconv.Itoa(len(replace))+".go")
+		replace[filepath.Join(src, name)] = path
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			return "", err
+		}
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(folder, "overlay.json")
+	return path, os.WriteFile(path, text, 0o600)
+}
+
+// includedFiles maps the apparent path of each file of -include to its real path.
+func includedFiles() (map[string]string, error) {
+	files := map[string]string{}
+	for _, folder := range strings.FieldsFunc(*include, func(r rune) bool { return r == ',' }) {
+		entries, err := os.ReadDir(folder)
+		if err != nil {
+			return nil, fmt.Errorf("%w; move this project, or correct -include in its build command", err)
+		}
+		for _, entry := range entries {
+			name := entry.Name()
+			if filepath.Ext(name) == ".go" && !strings.Contains(","+*exclude+",", ","+name+",") {
+				files[filepath.Join(filepath.Base(folder), name)] = filepath.Join(folder, name)
+			}
+		}
+	}
+	return files, nil
+}
