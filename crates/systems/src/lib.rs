@@ -4,6 +4,8 @@
 //! timers and state machine. [`bugs`] lists the bugs that can be planted in the built-in Raft.
 
 mod adapters;
+#[doc(hidden)]
+pub mod go_files;
 pub mod program;
 pub mod whitewater;
 

@@ -83,9 +83,13 @@ pub(crate) struct New {
     /// The name of the scenario: a to z, 0 to 9 and dashes, not starting with a dash
     #[arg(value_parser = scenario_name, value_hint = ValueHint::Other)]
     pub(crate) name: String,
-    /// Create a Raft skeleton in this language instead, in the folder NAME
+    /// Create a Raft project in this language instead, in the folder NAME
     #[arg(long, value_enum, conflicts_with_all = ["from", "output"])]
     pub(crate) language: Option<Language>,
+    /// With --language go: create an adapter for your solution to this course's Raft lab
+    #[arg(long, value_name = "COURSE", value_parser = ["6.5840"], requires = "language")]
+    #[arg(conflicts_with_all = ["from", "output"])]
+    pub(crate) kit: Option<String>,
     /// Copy this scenario, with its comments: a file or a built-in name such as campaign/small
     #[arg(long, value_name = "SCENARIO")]
     pub(crate) from: Option<PathBuf>,

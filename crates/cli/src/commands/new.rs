@@ -21,7 +21,7 @@ use std::io::{Error, ErrorKind, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_sim::scenario::{Field, fields};
-use whitewater_systems::{Listed, program};
+use whitewater_systems::{Listed, go_files, program};
 
 /// The default template.
 const STARTER: &str = include_str!("../../templates/starter.json");
@@ -32,7 +32,7 @@ const SCHEMA: &str = "$schema";
 /// Runs the command `new`. It never overwrites a file.
 pub(crate) fn new(new: &New, program: &str, systems: &[Listed]) -> Exit {
     if let Some(language) = new.language {
-        return skeleton(&new.name, language, program).err().unwrap_or(Exit::Held);
+        return project(new, language, program).err().unwrap_or(Exit::Held);
     }
     let path = new.output.clone().unwrap_or_else(|| PathBuf::from(format!("{}.json", new.name)));
     let to_stdout = is_standard(&path);
@@ -47,25 +47,74 @@ pub(crate) fn new(new: &New, program: &str, systems: &[Listed]) -> Exit {
     told.err().unwrap_or(Exit::Held)
 }
 
-/// Writes a project with a Raft to fill in. The folder may exist if it has none of the files.
-fn skeleton(name: &str, language: Language, program: &str) -> Result<(), Exit> {
-    let (files, run, generated) = match language {
-        Language::Python => (program::PYTHON, "python3 raft.py", "__pycache__/"),
+/// The contents of a new project.
+struct Template {
+    files: &'static [&'static [(&'static str, &'static str)]],
+    /// The lines of the project file that say how to build and start the program.
+    subject: &'static str,
+    /// What Git should ignore.
+    generated: &'static str,
+    /// What the user does next.
+    instruction: &'static str,
+}
+
+const PYTHON: Template = Template {
+    files: &[program::PYTHON],
+    subject: "program = \"python3 raft.py\"",
+    generated: "__pycache__/",
+    instruction: "to run it",
+};
+
+const GO: Template = Template {
+    files: &[go_files::STARTER, go_files::CLIENT],
+    subject: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim .\"",
+    generated: "/raft-sim",
+    instruction: "to run it with Go 1.25 or 1.26",
+};
+
+const LAB: Template = Template {
+    files: &[go_files::LAB, go_files::CLIENT],
+    subject: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim \
+              -include ../raft1,../raftapi,../labgob -exclude test.go,server.go,proxy.go .\"\n\n\
+              # These scenarios start from prepared disks, which the kit cannot encode in your format.\n\
+              [profile.default]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
+              [profile.ci]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
+              [profile.nightly]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]",
+    generated: "/raft-sim",
+    instruction: "complete its raft1/whitewater.go, then run it with Go 1.25 or 1.26",
+};
+
+/// Writes a project. The folder may exist if it has none of the project's files and folders.
+fn project(new: &New, language: Language, program: &str) -> Result<(), Exit> {
+    let template = match (language, &new.kit) {
+        (Language::Python, None) => PYTHON,
+        (Language::Go, None) => GO,
+        (Language::Go, Some(_)) => LAB,
+        (Language::Python, Some(kit)) => {
+            say(format_args!("error: the kit for {kit} is written in Go; pass --language go"));
+            return Err(Exit::Usage);
+        }
     };
+    let (name, files) = (&new.name, template.files.concat());
     let folder = Path::new(name);
-    let names: Vec<&str> = files.iter().map(|(file, _)| *file).chain([FILE_NAME]).collect();
+    let mut names: Vec<&str> =
+        files.iter().filter_map(|(file, _)| file.split('/').next()).chain([FILE_NAME]).collect();
+    names.dedup();
     if !folder.is_dir() || names.iter().any(|file| folder.join(file).symlink_metadata().is_ok()) {
         fs::create_dir(folder).map_err(|error| not_created(name, &error))?;
     }
     for (file, text) in files {
-        create(&folder.join(file), text)?;
+        let path = folder.join(file);
+        fs::create_dir_all(path.parent().unwrap_or(folder)).map_err(|error| verdict_on(name, &error))?;
+        create(&path, text)?;
     }
-    scaffold(folder, &format!("program = \"{run}\""), generated).map_err(|error| verdict_on(name, &error))?;
+    scaffold(folder, template.subject, template.generated).map_err(|error| verdict_on(name, &error))?;
     print(&format!(
-        "wrote {} and .gitignore in {name}; to run it:\n  cd {name}\n  \
+        "wrote {} and .gitignore in {name}; {}:\n  cd {name}\n  \
          {program} run election/first-leader   # the first goal\n  \
          {program} test                        # everything\n",
-        names.join(", ")
+        names.join(", "),
+        template.instruction
     ))
 }
 
