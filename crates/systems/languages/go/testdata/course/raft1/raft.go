@@ -1,0 +1,103 @@
+// Package raft gives the starter Raft the interface of the lab. The test copies that Raft to 6.5840/core.
+package raft
+
+import (
+	"bytes"
+	"reflect"
+	"time"
+
+	core "6.5840/core"
+	"6.5840/labgob"
+	"6.5840/labrpc"
+	"6.5840/raftapi"
+	tester "6.5840/tester1"
+)
+
+type Raft struct {
+	node      *core.Node
+	peers     []*labrpc.ClientEnd
+	persister *tester.Persister
+	applyCh   chan raftapi.ApplyMsg
+}
+
+type Reply struct {
+	core.Reply
+	VoteGranted bool
+}
+
+func Make(peers []*labrpc.ClientEnd, me int, persister *tester.Persister, applyCh chan raftapi.ApplyMsg) any {
+	var state core.Persistent
+	if persister.RaftStateSize() > 0 {
+		must(labgob.NewDecoder(bytes.NewReader(persister.ReadRaftState())).Decode(&state))
+	}
+	state.Snapshot.Data = string(persister.ReadSnapshot())
+	rf := &Raft{peers: peers, persister: persister, applyCh: applyCh}
+	rf.node = core.Start(core.Config{
+		ID: me + 1, Nodes: len(peers), Heartbeat: 100 * time.Millisecond,
+		MinTimeout: 300 * time.Millisecond, MaxTimeout: 600 * time.Millisecond,
+	}, rf, state)
+	return rf
+}
+
+func (rf *Raft) Start(command any) (int, int, bool) {
+	index, ok := rf.node.Propose(command.(string))
+	return int(index), int(rf.node.Term), ok
+}
+
+func (rf *Raft) Snapshot(index int, data []byte) { rf.node.Compact(uint64(index), string(data)) }
+
+func (rf *Raft) RequestVote(args *core.RequestVote, reply *Reply) {
+	reply.Reply = rf.node.Handle(*args)
+	reply.VoteGranted = reply.Success
+}
+
+func (rf *Raft) AppendEntries(args core.AppendEntries, reply *Reply) {
+	reply.Reply = rf.node.Handle(args)
+}
+
+func (rf *Raft) InstallSnapshot(args core.InstallSnapshot, reply *Reply) {
+	reply.Reply = rf.node.Handle(args)
+}
+
+func (rf *Raft) Call(to int, request any) (core.Reply, bool) {
+	method := "Raft." + reflect.TypeOf(request).Name()
+	if vote, ok := request.(core.RequestVote); ok { // Arguments may be pointers or values.
+		request = &vote
+	}
+	var reply Reply
+	ok := rf.peers[to-1].Call(method, request, &reply)
+	return reply.Reply, ok
+}
+
+func (rf *Raft) Persist(state core.Persistent) {
+	var buffer bytes.Buffer
+	must(labgob.NewEncoder(&buffer).Encode(state))
+	rf.persister.Save(buffer.Bytes(), []byte(state.Snapshot.Data))
+}
+
+func (rf *Raft) Apply(index uint64, command string) {
+	rf.applyCh <- raftapi.ApplyMsg{CommandValid: true, CommandIndex: int(index), Command: command}
+}
+
+func (rf *Raft) Restore(s core.Snapshot) {
+	rf.applyCh <- raftapi.ApplyMsg{
+		SnapshotValid: true, SnapshotIndex: int(s.Index), SnapshotTerm: int(s.Term), Snapshot: []byte(s.Data),
+	}
+}
+
+func (rf *Raft) inspect() (v Inspection) {
+	n := rf.node
+	v.Leader, v.Candidate = n.Role == core.Leader, n.Role == core.Candidate
+	v.Term, v.VotedFor, v.CommitIndex = int(n.Term), n.VotedFor-1, int(n.CommitIndex)
+	v.SnapshotIndex, v.SnapshotTerm = int(n.Snapshot.Index), int(n.Snapshot.Term)
+	for _, entry := range n.Log {
+		v.Log = append(v.Log, InspectedEntry{int(entry.Term), entry.Command})
+	}
+	return v
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
