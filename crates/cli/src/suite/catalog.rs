@@ -162,7 +162,7 @@ impl Entry {
 
     /// What the scenario needs and the system lacks.
     pub(crate) fn missing(&self, probe: &mut Probe) -> Option<String> {
-        if self.forces_timeout && !probe.has_action("timeout") {
+        if self.forces_timeout && probe.refuses_timeout() {
             return Some("the action `timeout`".to_owned());
         }
         match self.needs {

@@ -44,6 +44,11 @@ impl Probe {
         })
     }
 
+    /// Returns true if the action `timeout` alone makes the system refuse a scenario.
+    pub(crate) fn refuses_timeout(&mut self) -> bool {
+        !self.has_action("timeout") && self.runner.refusal(&plan(self.system, &[])).is_none()
+    }
+
     /// Returns true if the system supports the action `transfer`, `snapshot` or `timeout`.
     pub(crate) fn has_action(&mut self, name: &str) -> bool {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });

@@ -39,7 +39,7 @@ pub(super) fn record(suite: &mut Suite, rows: &[Row<'_>], system: &Listed, probe
         let how = if is_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
         suite.omit("leadership transfer", format!("if implemented, declare {how}"));
     }
-    if !probe.has_action("timeout") {
+    if probe.refuses_timeout() {
         suite.omit("forced election timeouts", "the election timer is declared unforceable");
     }
     for (option, feature) in FEATURES.into_iter().filter(|(option, _)| drawn.get(*option) == Some(&(0, 0))) {
