@@ -14,7 +14,7 @@ import tempfile
 from pathlib import Path
 
 from raft import Raft
-from whitewater import play
+from whitewater import Entry, play
 
 EVIDENCE = Path("deviated")
 
@@ -75,6 +75,25 @@ class LowersMatchIndex(Raft):
         super().append_entries_reply(sender, term, granted, acknowledged, try_from)
 
 
+class NoInitialEntry(Raft):
+    """Appends no no-op after an election."""
+
+    def replace_from(self, index: int, entries: list[Entry]) -> None:
+        if self.role == "leader" and entries[0].command is None:
+            EVIDENCE.touch()
+        else:
+            super().replace_from(index, entries)
+
+
+# Late heartbeats depose leaders even after the settle phase has made its write.
+JITTER = {
+    "version": 1,
+    "name": "jitter",
+    "about": "Latency varies by more than an election timeout.",
+    "nodes": 3,
+    "run_for": "1ms",
+    "network": {"latency": {"uniform": ["1ms", "160ms"]}},
+}
 WIPE = {
     "version": 1,
     "name": "wipe",
@@ -98,6 +117,7 @@ CASES: list[tuple[type[Raft], list[str], int]] = [
     (NeverSyncs, [*SNAPSHOTS, "--set", "disk.crash_leaves=all"], 0),
     (NeverSyncs, [*SNAPSHOTS, "--fail-fast"], 1),
     (LowersMatchIndex, ["wipe.json", "--seeds", "2"], 0),
+    (NoInitialEntry, ["jitter.json", "--seeds", "5"], 0),
 ]
 
 
@@ -107,7 +127,8 @@ def main(whitewater: Path) -> int:
         program = f'"{sys.executable}" "{Path(__file__).resolve()}" --play {variant.__name__}'
         command = [str(whitewater), "fuzz", *arguments, "-j1", "--no-shrink", "--program", program]
         with tempfile.TemporaryDirectory() as folder:
-            Path(folder, "wipe.json").write_text(json.dumps(WIPE), encoding="utf-8")
+            for scenario in (JITTER, WIPE):
+                Path(folder, f"{scenario['name']}.json").write_text(json.dumps(scenario), encoding="utf-8")
             ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=300)
             deviated = Path(folder, EVIDENCE).exists()
         passed = ended.returncode == code and (deviated or code != 0)

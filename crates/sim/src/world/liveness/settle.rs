@@ -33,6 +33,7 @@ use crate::world::liveness::excuse::LastHeard;
 use crate::world::liveness::health::node_list;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::finding::{Fact, Finding};
+use whitewater_check::observe::Observe;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
 
@@ -50,6 +51,9 @@ const SPLIT_VOTE_PATIENCE: Nanos = 400;
 /// How long the client of the new request waits before it asks the next node, in nanoseconds.
 const PROBE: Nanos = 100_000_000;
 
+/// How often a run may repeat a stage for a leader that has no entry of its own term.
+const MAX_REPEATS: u8 = 8;
+
 /// The state of the settle phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Settle {
@@ -65,6 +69,8 @@ pub(crate) struct Settle {
     pub began: At,
     /// When the current stage must have ended.
     deadline: Nanos,
+    /// How many stages were repeated for a leader without an entry of its own term.
+    repeats: u8,
     /// The current stage.
     stage: Stage,
     /// How the phase has ended, if it has.
@@ -101,12 +107,31 @@ impl<S: System> World<S> {
             self.is_told = true;
             return;
         }
-        let Some(settle) = &self.settle else { return self.begin_to_settle() };
+        let Some(settle) = self.settle else { return self.begin_to_settle() };
         if self.probes.is_active() {
             self.poll_probe();
         } else if settle.end.is_none() && self.environment.now >= settle.deadline {
-            self.fail_stage();
+            if settle.repeats < MAX_REPEATS && self.new_leader_needs_write(&settle) {
+                self.settle = Some(Settle { repeats: settle.repeats + 1, ..settle });
+                self.repeat_stage();
+            } else {
+                self.fail_stage();
+            }
         }
+    }
+
+    /// Returns true if a leader that appends no no-op was elected after the stage's write. It may not commit
+    /// what it inherited until it gets a write of its own (§5.4.2).
+    fn new_leader_needs_write(&self, settle: &Settle) -> bool {
+        let new_leader = self.leader_and_term().filter(|leader| Some(*leader) != settle.first_leader);
+        self.is_probe_answered()
+            && new_leader.is_some_and(|(leader, term)| self.lacks_own_entry(leader, term))
+    }
+
+    /// Returns true if the log of `leader` does not end with an entry of `term`.
+    pub(super) fn lacks_own_entry(&self, leader: NodeId, term: Term) -> bool {
+        let replica = self.replicas[leader.slot()].as_ref();
+        replica.is_some_and(|replica| replica.term(replica.look().last_index) != Some(term))
     }
 
     /// Ends the phase, because a stage or a probe has timed out.
@@ -211,8 +236,18 @@ impl<S: System> World<S> {
             Stage::Complete => !self.able(),
         };
         let first_leader = self.leader_and_term();
-        self.settle =
-            Some(Settle { probe, first_session, kept_down, first_leader, began, deadline, stage, end: None });
+        let repeats = self.settle.map_or(0, |settle| settle.repeats);
+        self.settle = Some(Settle {
+            probe,
+            first_session,
+            kept_down,
+            first_leader,
+            began,
+            deadline,
+            repeats,
+            stage,
+            end: None,
+        });
         self.environment.news = Aspects::ALL;
     }
 

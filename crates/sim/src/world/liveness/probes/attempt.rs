@@ -4,7 +4,6 @@ use crate::replica::{Ability, System};
 use crate::text::span;
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
-use whitewater_check::observe::Observe;
 use whitewater_check::types::{At, Nanos, NodeId};
 
 /// The time between attempts, in maximum election timeouts. A leader aborts a transfer after one.
@@ -48,9 +47,8 @@ impl<S: System> World<S> {
     pub(super) fn next_attempt(&mut self, attempts: &mut Attempts) -> Option<NodeId> {
         let now = self.environment.now;
         let (leader, term) = self.leader_and_term().filter(|_| now >= attempts.next)?;
-        let replica = self.replicas[leader.slot()].as_ref()?;
         // Reads and changes wait for a commit in the leader's term, and not every Raft appends a no-op.
-        if replica.term(replica.look().last_index) != Some(term) {
+        if self.lacks_own_entry(leader, term) {
             self.send_probe_write();
         }
         attempts.next = now.saturating_add(self.plan.timing.election_timeout_max.saturating_mul(RETRY));
