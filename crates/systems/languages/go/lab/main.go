@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"time"
 
 	raft "6.5840/raft1"
 	"6.5840/raftapi"
@@ -39,8 +38,6 @@ type server struct {
 	pending map[string]bool
 	// unsavedLog is true if the log in memory differed from the saved one after the previous step.
 	unsavedLog bool
-	// idleSince is when this node last was not a leader waiting for a command.
-	idleSince time.Time
 }
 
 func boot(p *goroutines.Process) *server {
@@ -71,7 +68,6 @@ func (s *server) Request(command string, _ bool) {
 func (s *server) State() ww.State {
 	v := s.raft.Inspect()
 	s.showUnsavedLog(v)
-	s.unblockIdleLeader(v)
 	// A snapshot is committed, even if commitIndex restarts at 0 as in figure 2.
 	commitIndex := uint64(max(v.CommitIndex, v.SnapshotIndex))
 	state := ww.State{Term: uint64(v.Term), CommitIndex: commitIndex, LastApplied: s.applied}
@@ -81,19 +77,6 @@ func (s *server) State() ww.State {
 		state.Role = ww.Candidate
 	}
 	return state
-}
-
-// unblockIdleLeader submits an empty command if no client does. A leader in the lab appends no no-op, so it
-// cannot commit the entries of earlier terms without one (§5.4.2).
-func (s *server) unblockIdleLeader(v raft.Inspection) {
-	n := len(v.Log)
-	if !v.Leader || n == 0 || v.Log[n-1].Term == v.Term || v.CommitIndex >= v.SnapshotIndex+n {
-		s.idleSince = time.Now()
-	} else if time.Since(s.idleSince) > 4*raft.WhitewaterMaxElectionTimeout {
-		s.idleSince = time.Now()
-		// State must not change the node, so this waits for a later step.
-		time.AfterFunc(time.Millisecond, func() { s.raft.Start("") })
-	}
 }
 
 func (s *server) apply(index int, value any) {
