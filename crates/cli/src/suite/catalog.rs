@@ -104,7 +104,7 @@ pub(crate) const ENTRIES: &[Entry] = &[
     campaign("campaign/leases", 8_500, 25).busy().needing(Needs::All(&["lease_reads", "lease_drift"])),
     campaign("campaign/production", 18_000, 180).busy().needing(ANY_EXTENSION),
     // Charged more than its steps, because its many actions and checks make each step slower.
-    campaign("campaign/combined", 6_500, 160),
+    campaign("campaign/combined", 6_500, 160).busy(),
     campaign("campaign/lost-node", 600, 20).needing(MEMBERS),
     // Raft guarantees progress despite one-way links only with both options.
     campaign("campaign/lost-links", 350, 10).needing(Needs::All(&["pre_vote", "check_quorum"])),
