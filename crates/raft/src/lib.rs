@@ -51,7 +51,7 @@
 //!   follower needs entries that are gone, the leader sends the snapshot, and [`install`](rules::install) decides which
 //!   entries of the follower's log stay. `snapshot_chunks.rs` sends a large one in chunks, and
 //!   `catch_up.rs` postpones compaction until its receiver has caught up.
-//! - **§6, changes of the members.** `reconfigure.rs`: by joint consensus, or one voter at a time
+//! - **§6, membership changes.** `reconfigure.rs`: by joint consensus, or one voter at a time
 //!   (thesis §4.1), with learners (thesis §4.2.1). [`Members`] is a configuration;
 //!   `rules/members.rs` has the decisions.
 //! - **§8, clients.** [`Refused::NotLeader`] redirects a client. A leader's first entry is a no-op.

@@ -75,16 +75,16 @@ impl<S: System> World<S> {
 
     /// Asks these nodes to hand leadership over to one of the nodes that `to` means.
     fn hand_over(&mut self, nodes: u64, to: Target, luck: Key) -> Option<()> {
-        let (heirs, _) = self.choice(to);
+        let (targets, _) = self.choice(to);
         self.each(nodes, |world, node| {
             // A node that is to hand over to itself has nothing to do.
-            let heir = draw_some(heirs & !node.bit(), 1, luck.subkey(u64::from(node.0)));
-            if heir != 0 && world.environment.processes[node.slot()].up {
-                let target = NodeId(heir.trailing_zeros() as u8);
+            let chosen = draw_some(targets & !node.bit(), 1, luck.subkey(u64::from(node.0)));
+            if chosen != 0 && world.environment.processes[node.slot()].up {
+                let target = NodeId(chosen.trailing_zeros() as u8);
                 world.note_admin_responses();
                 world.requests.add_transfer(node, target, world.environment.now);
                 if let Some(term) = world.term_led_by(node)
-                    && heir & world.live() & world.roster.committed.members().voters != 0
+                    && chosen & world.live() & world.roster.committed.members().voters != 0
                 {
                     world.requests.unfinished_transfer = Some((target, term));
                 }
@@ -92,7 +92,7 @@ impl<S: System> World<S> {
                 world.note_admin_responses();
             }
         });
-        (heirs != 0).then_some(())
+        (targets != 0).then_some(())
     }
 
     pub(crate) fn ask_for_transfer(&mut self, node: NodeId, target: NodeId) {
