@@ -102,6 +102,7 @@ impl Measured {
         match what {
             SETTLES => "cluster recovers after faults end",
             SETTLES_IF_IT_CAN => "liveness check skipped",
+            PROBE_OMITTED => "liveness probe omitted",
             JUDGE_DECIDES => "linearizability search finishes",
             TIMELINE_RUNS => "every timeline action runs",
             TERMINATES => "run terminates",
@@ -184,6 +185,13 @@ impl Verdict {
         Some(&excused.measured)
     }
 
+    /// What the run left unfinished, if the probe that would repeat it could not run.
+    #[must_use]
+    pub fn omitted_probe(&self) -> Option<&str> {
+        let omitted = self.expected.iter().find(|expected| expected.what == PROBE_OMITTED)?;
+        Some(&omitted.measured)
+    }
+
     /// The expectations that this run did not meet.
     pub fn unmet(&self) -> impl Iterator<Item = &Measured> {
         self.expected.iter().filter(|expected| !expected.held && !expected.over_seeds)
@@ -250,3 +258,6 @@ pub(crate) const TERMINATES: &str = "comes to an end";
 /// The key of a liveness check that was skipped because an injected fault prevents recovery. It counts as
 /// met, and the measured text gives the reason.
 pub const SETTLES_IF_IT_CAN: &str = "settles as far as Raft promises it";
+
+/// The key of a probe that could not run. It counts as met, and the measured text says what was unfinished.
+pub const PROBE_OMITTED: &str = "probe omitted";

@@ -109,6 +109,12 @@ fn remark(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
                 .unwrap_or("liveness check skipped");
             Some((Style::Notice, of_runs(summary.totals.impossible, excuse)))
         }
+        Standing::Held if summary.omitted_probes() > 0 => {
+            let unfinished = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
+            let what =
+                unfinished.map_or("liveness probe omitted".to_owned(), |what| format!("not probed: {what}"));
+            Some((Style::Notice, of_runs(summary.omitted_probes(), &what)))
+        }
         Standing::Held if summary.wanted < subject.seeds.count() => {
             Some((Style::Notice, format!("{} of these seeds ran", grouped(summary.totals.runs))))
         }

@@ -6,7 +6,7 @@ pub use crate::verdict::{JUDGE_DECIDES, SETTLES, SETTLES_IF_IT_CAN};
 use crate::measure::{Histogram, Measure, Unit};
 use crate::plan::{Bound, Expect, Quantifier};
 use crate::replica::System;
-use crate::verdict::{Measured, TERMINATES, TIMELINE_RUNS, VIOLATES};
+use crate::verdict::{Measured, PROBE_OMITTED, TERMINATES, TIMELINE_RUNS, VIOLATES};
 use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::Expected;
@@ -28,6 +28,8 @@ impl<S: System> World<S> {
         let mut measured: Vec<Measured> = numbered.into_iter().map(|(_, one)| one).collect();
         measured
             .extend(self.excuse().map(|excuse| Measured { held: true, ..own(SETTLES_IF_IT_CAN, excuse) }));
+        let omitted = self.probes.omitted.map(|kind| kind.title().to_owned());
+        measured.extend(omitted.map(|reason| Measured { held: true, ..own(PROBE_OMITTED, reason) }));
         if violated.is_some() || expects_violation(&self.plan) {
             return measured;
         }

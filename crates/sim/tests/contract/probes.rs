@@ -247,6 +247,18 @@ fn a_failed_transfer_must_succeed_on_the_healthy_cluster() {
 }
 
 #[test]
+fn a_probe_that_cannot_run_is_reported() {
+    let standing = r#"{ "at": "0s", "do": { "drop": { "kind": "TimeoutNow" } }, "standing": true }"#;
+    for (request, kind) in [(TRANSFER, Stall::Transfer), (READ, Stall::Read), (DEMOTE, Stall::Change)] {
+        assert_eq!(passes("loses-requests", &[standing, request]).omitted_probe(), Some(kind.title()));
+    }
+    let slow_links = r#""network": { "latency": "40ms" },"#;
+    assert_eq!(run("loses-requests", &[TRANSFER], slow_links).omitted_probe(), Some(Stall::Transfer.title()));
+    assert_eq!(passes("", &[standing, READ, DEMOTE]).omitted_probe(), None, "both requests complete");
+    assert_eq!(passes("", &[OUTAGE, TRANSFER]).omitted_probe(), None, "the probe runs");
+}
+
+#[test]
 fn a_system_must_accept_and_commit_some_change() {
     stalls(&run("loses-requests", &[DEMOTE], ""), Stall::Change, "(0 refused)");
     stalls(&run("refuses-changes", &[DEMOTE], ""), Stall::Change, "the last was for voters {n1}");

@@ -19,7 +19,7 @@ use whitewater_sim::chance::mix;
 use whitewater_sim::expectations::bounded;
 use whitewater_sim::measure::{Histogram, Measure};
 use whitewater_sim::plan::{Bound, Expect, Plan};
-use whitewater_sim::verdict::{Measured, Outcome, Verdict};
+use whitewater_sim::verdict::{Measured, Outcome, PROBE_OMITTED, Verdict};
 
 /// The result of a scenario over all its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -308,6 +308,13 @@ impl Summary {
     #[must_use]
     pub fn skipped_of(&self, seeds: SeedRange) -> u128 {
         if self.refused.is_some() { seeds.count().saturating_sub(self.wanted) } else { 0 }
+    }
+
+    /// The number of runs in which a liveness probe was needed but could not run.
+    #[must_use]
+    pub fn omitted_probes(&self) -> u64 {
+        let omitted = self.expectations.iter().filter(|((_, what), _)| what == PROBE_OMITTED);
+        omitted.map(|(_, counts)| counts.met).sum()
     }
 
     /// Returns true if all requested runs are done, and there was at least one.

@@ -118,6 +118,27 @@ fn an_interrupted_or_incomplete_campaign_passes_in_no_format() {
 }
 
 #[test]
+fn omitted_probes_are_counted_in_runs_and_merged_shards() {
+    let scenario = r#"{ "version": 1, "name": "lost", "about": "A test.", "nodes": 3, "run_for": "2s", "timeline": [
+        { "at": "0s", "do": { "drop": { "kind": "TimeoutNow" } }, "standing": true },
+        { "at": "1s", "do": { "transfer": { "to": "follower" } } }] }"#;
+    let folder = folder_with("results-probes", &[("lost.json", scenario)]);
+    let call = |line: &str| {
+        let output = process(&Vec::from_iter(line.split(' '))).current_dir(&folder).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    assert!(call("run lost.json").contains("not probed: leadership transfer did not complete"));
+    for shard in 1..=2 {
+        call(&format!("fuzz lost.json --seeds 4 --shard {shard}/2 --report-dir shards/{shard}"));
+    }
+    // With one of the seeds, the target wins the next election without TimeoutNow.
+    assert!(call("merge shards/1 shards/2").contains("0 failed; liveness probe omitted in 3 runs"));
+    let merged: Value = serde_json::from_str(&call("merge shards/1 shards/2 --format json")).unwrap();
+    assert_eq!(merged["result"]["runs"]["unprobed"], 3);
+}
+
+#[test]
 fn a_closed_pipe_does_not_hide_a_later_failure() {
     let unmet = CALM.replace(r#""leader_within": "2s""#, r#""leader_within": "1ms""#);
     let slow = CALM.replace("\"3s\"", "\"5m\"");

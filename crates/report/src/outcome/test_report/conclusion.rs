@@ -46,6 +46,9 @@ struct RunCounts {
     interrupted: u64,
     /// Runs whose cluster did not have to recover. Their other checks passed or failed as usual.
     excused: u64,
+    /// Runs that left a request unfinished which no probe could repeat.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unprobed: Option<u64>,
 }
 
 /// A sum that stops at the largest number that JSON readers accept.
@@ -127,6 +130,7 @@ impl TestReport {
             skipped: sum(self.skipped.iter().copied()),
             interrupted: sum(self.unfinished()).saturating_sub(hung),
             excused: self.total(|summary| summary.totals.impossible),
+            unprobed: Some(self.total(Summary::omitted_probes)).filter(|runs| *runs > 0),
         }
     }
 
@@ -144,6 +148,7 @@ impl TestReport {
         let saved = self.record.still_violated().count() as u64;
         let remarks = [
             unless_zero(runs.excused, |n| format!("liveness check skipped in {}", counted(n, "run"))),
+            runs.unprobed.map(|n| format!("liveness probe omitted in {}", counted(n, "run"))),
             unless_zero(self.total(|summary| summary.differing), |n| counted(n, "nondeterministic run")),
             unless_zero(results.iter().map(pooled).sum(), |n| {
                 format!("{} over all seeds not met", counted(n, "expectation"))

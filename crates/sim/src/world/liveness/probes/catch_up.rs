@@ -111,6 +111,9 @@ impl<S: System> World<S> {
         let (node, lag) = self.probes.lag.suspect.take()?;
         let is_follower = self.must_follow(self.leader()?) & self.available() & node.bit() != 0;
         if !is_follower || !self.would_have_quorum(self.available() & !node.bit()) {
+            if self.roster.committed.members().everybody() & node.bit() != 0 {
+                self.probes.omit(Stall::CatchUp);
+            }
             return None;
         }
         self.tell(Act::Crash(Target::node(node)), None);

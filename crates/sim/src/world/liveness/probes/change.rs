@@ -96,6 +96,7 @@ impl<S: System> World<S> {
         let Series { asked, refused_before, .. } = probe.series;
         if asked >= REFUSALS && refused - refused_before >= asked && !committed.is_joint() {
             let Some(wanted) = self.substitute(leader, attempts.count / REFUSALS) else {
+                self.probes.omit(Stall::Change);
                 return Status::Finished;
             };
             (probe.goal, probe.wanted, probe.series) = (Goal::Substitute, wanted, self.new_series());

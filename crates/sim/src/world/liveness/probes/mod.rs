@@ -17,6 +17,7 @@ use crate::replica::System;
 use crate::verdict::Measured;
 use crate::world::World;
 use crate::world::faults::Standing;
+use crate::world::liveness::stall::Stall;
 use attempt::{Attempts, Status};
 use catch_up::{CatchUpProbe, LagWatch};
 use change::ChangeProbe;
@@ -24,7 +25,7 @@ use read::ReadProbe;
 use transfer::TransferProbe;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
-use whitewater_check::types::{At, Nanos};
+use whitewater_check::types::{At, Nanos, Term};
 
 /// How often a probe is polled within the maximum election timeout.
 const POLLS: Nanos = 8;
@@ -48,6 +49,8 @@ pub(crate) struct Probes {
     /// The results of `finally` before the probes of the last stage, by the number of the expectation.
     finally: Vec<(usize, Measured)>,
     pub failure: Option<Finding>,
+    /// The first probe that was needed but could not run.
+    pub omitted: Option<Stall>,
 }
 
 impl Probes {
@@ -58,6 +61,10 @@ impl Probes {
 
     pub(crate) fn is_active(&self) -> bool {
         self.active.is_some()
+    }
+
+    fn omit(&mut self, kind: Stall) {
+        self.omitted.get_or_insert(kind);
     }
 }
 
@@ -88,11 +95,33 @@ impl<S: System> World<S> {
         if is_last_stage {
             probe = probe.or_else(|| self.catch_up_probe().map(Probe::CatchUp));
         }
-        let Some(probe) = probe else { return false };
+        let Some(probe) = probe else {
+            if is_last_stage && let Some(kind) = self.unprobed_request(term) {
+                self.probes.omit(kind);
+            }
+            return false;
+        };
         self.probes.orders.get_or_insert(self.environment.tally.orders);
         self.probes.active = Some((probe, self.new_attempts(leader)));
         self.poll_after(0);
         true
+    }
+
+    /// The kind of a request that is still unfinished when no further probe can start.
+    fn unprobed_request(&self, term: Term) -> Option<Stall> {
+        let committed = self.roster.committed.members();
+        let mut wanted = self.requests.unfinished_changes(0).map(|request| request.change.of(committed));
+        [
+            (Stall::Joint, committed.is_joint()),
+            (Stall::Read, self.read_probe(0, term).is_some()),
+            (Stall::Change, wanted.any(|wanted| wanted.voters != 0 && wanted != committed)),
+            (
+                Stall::Transfer,
+                self.requests.unfinished_transfer.is_some() && committed.voters.count_ones() > 1,
+            ),
+        ]
+        .into_iter()
+        .find_map(|(kind, is_unfinished)| is_unfinished.then_some(kind))
     }
 
     /// Requests use messages that only the system knows, so any standing fault of a link or a clock might

@@ -54,7 +54,10 @@ impl<S: System> World<S> {
         if let Some(leader) = self.next_attempt(attempts) {
             // A system may rule out particular targets, for example by priority.
             let first = probe.target.0 + u8::from(refused > probe.refused);
-            let Some(target) = self.transfer_target(leader, first) else { return Status::Finished };
+            let Some(target) = self.transfer_target(leader, first) else {
+                self.probes.omit(Stall::Transfer);
+                return Status::Finished;
+            };
             (probe.target, probe.refused) = (target, refused);
             self.ask_for_transfer(leader, target);
         }
