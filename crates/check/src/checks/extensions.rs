@@ -319,7 +319,9 @@ impl Checks {
         // A configuration may take effect one step after it is applied.
         let index = covered.max(seen.before.last_applied.min(seen.now.last_applied));
         let lineage = Lineage { all: &extensions.configurations, log, initial };
-        if lineage.allows(at, index, members) || replica.membership().is_none() {
+        // A node may persist a snapshot first, and adopt its state and configuration after the fsync.
+        let is_restoring = members == before && seen.now.last_applied < covered;
+        if is_restoring || lineage.allows(at, index, members) || replica.membership().is_none() {
             extensions.misconfigured &= !bit;
         } else if extensions.misconfigured & bit == 0
             && (is_installed || !self.member_changes.is_truncating(at.node))

@@ -141,12 +141,19 @@ fn consecutive_configurations_have_overlapping_quorums() {
 #[test]
 fn a_snapshot_carries_the_configuration_as_of_its_index() {
     let (old, new) = (voters(&[1, 2, 3]), voters(&[1, 2, 3, 4]));
-    let install = |members| {
+    let persist = |members| {
         let mut bench = committed(&[new]);
         (bench.fake(4).log, bench.fake(4).members) = (bench.fake(1).log.clone(), Some(members));
         bench.compact(4, 2);
         bench
     };
+    let install = |members| {
+        let mut bench = persist(members);
+        bench.fake(4).applied = 2;
+        bench.step(4);
+        bench
+    };
+    persist(old).assert_clean();
     install(new).assert_clean();
     assert_says(&install(old), Property::MembersFromLog, "n4 uses voters {n1, n2, n3};");
     assert_says(&install(Membership::default()), Property::MembersFromLog, "n4 has no configuration");
