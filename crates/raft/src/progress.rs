@@ -109,6 +109,7 @@ impl Progress {
     /// Returns true if the leader should send entries now (thesis §10.2.2). Its log ends at `last_index`, and a message
     /// holds at most `batch` entries. If nothing is in flight, entries are sent at once. Otherwise, a few entries wait
     /// for the next answer and are then sent together with newer ones.
+    #[inline]
     #[must_use]
     pub fn is_ready(&self, last_index: Index, batch: usize) -> bool {
         let batch = batch as u64;

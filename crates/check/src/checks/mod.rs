@@ -286,7 +286,7 @@ impl Checks {
     }
 
     /// The step is over: all its effects are done. For the first step of a life, call [`Checks::started`] instead.
-    #[inline]
+    #[inline(always)]
     pub fn stepped(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         let now = replica.look();
         if now.is_news(&self.nodes.last[at.node.slot()].look) {

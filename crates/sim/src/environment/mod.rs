@@ -295,6 +295,7 @@ impl Environment {
     }
 
     /// Sets a timer of `node`, which fires after `delay` nanoseconds of the node's own clock.
+    #[inline]
     pub(crate) fn set_timer(&mut self, node: NodeId, timer: Alarm, delay: Nanos) {
         let process = &mut self.processes[node.slot()];
         let (deadline, step) = (self.now.saturating_add(process.clock.takes(delay)), process.step);

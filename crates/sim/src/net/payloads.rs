@@ -13,7 +13,7 @@ pub(crate) struct Payloads<M> {
 
 impl<M: Clone + Default> Payloads<M> {
     /// Writes a message that was sent into its slot, and copies it into the slot of its second copy, if there is one.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn load(&mut self, sent: Sent, write: impl FnOnce(&mut M)) {
         write(self.room(sent.slot));
         self.double(sent);

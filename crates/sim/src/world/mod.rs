@@ -251,13 +251,14 @@ impl<S: System> World<S> {
     }
 
     /// Lets a process handle the events in its inbox, as far as it can.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn work(&mut self, node: NodeId) {
         if !self.environment.processes[node.slot()].inbox.is_empty() {
             self.work_through_inbox(node);
         }
     }
 
+    #[inline(never)]
     fn work_through_inbox(&mut self, node: NodeId) {
         while self.environment.processes[node.slot()].ready() {
             let Some(input) = self.environment.processes[node.slot()].inbox.pop() else { return };

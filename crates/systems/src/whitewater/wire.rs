@@ -85,7 +85,7 @@ impl Wire {
 }
 
 /// The content of a message, for the checks.
-#[inline]
+#[inline(always)]
 pub(super) fn brief(message: &Message<'_, Command>) -> MessageInfo {
     let brief = MessageInfo { term: message.term, ..MessageInfo::default() };
     match message.body {
