@@ -61,6 +61,12 @@ func (p *Process) Option(name string, fallback uint64) uint64 {
 	return fallback
 }
 
+// AdvanceClock moves the process's clock forward, as after a pause. The timers that it passes fire in this step.
+// It implements ForceTimeout for a Raft whose election timer is out of reach.
+func (p *Process) AdvanceClock(d time.Duration) { p.offset += d }
+
+func (p *Process) now() time.Duration { return p.offset + p.Do.Now()*p.rate/normalRate }
+
 // toScenario converts a duration on the process's clock, rounding up.
 func (p *Process) toScenario(d time.Duration) time.Duration {
 	return (d*normalRate + p.rate - 1) / p.rate
@@ -76,8 +82,12 @@ func (p *Process) handle(f func()) {
 
 // step starts f unless it is nil, runs all goroutines until they block, and reads the resulting state.
 func (p *Process) step(f func()) {
-	now := p.offset + p.Do.Now()*p.rate/normalRate
+	now := p.now()
 	p.runUntilBlocked(now, f)
+	for now != p.now() {
+		now, p.wakeAt = p.now(), 0
+		p.runUntilBlocked(now, nil)
+	}
 	if p.wroteTerm {
 		// A node may adopt a term only after persisting it. The protocol then needs the unchanged state, which
 		// the client omits unless it has a log to report.
@@ -111,8 +121,8 @@ func (p *Process) readState() ww.State {
 	if p.server != nil {
 		return p.server.State()
 	}
-	index := p.lastIncluded(p.written)
-	return ww.State{Term: p.written.Term, CommitIndex: index, LastApplied: index}
+	// The commit index is not known yet: some Rafts start with that of their snapshot, and others with 0.
+	return ww.State{Term: p.written.Term, LastApplied: p.lastIncluded(p.written)}
 }
 
 // recordPanic runs on the panicking goroutine. It keeps the first panic, which would have ended a real process.

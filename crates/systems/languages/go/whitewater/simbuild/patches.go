@@ -56,6 +56,8 @@ var commonPatches = []patch{
 		"if s := simOf(gnext); s != nil { s.current.set(gnext) }; gogo(&gnext.sched)"},
 	{"runtime/panic.go", "func gopanic(", "preprintpanics(&p)", "simPanic(e); preprintpanics(&p)"},
 	{"runtime/select.go", "", "cheaprandn(uint32(norder + 1))", "simRand() % uint64(norder+1)"},
+	// The monitor thread would otherwise take the processor away during nearly every read of an event.
+	{"runtime/proc.go", "func sysmon(", "usleep(delay)", "usleep(10_000)"},
 
 	// The order of simultaneous timers, and the clock that detects a starving mutex.
 	{"runtime/time.go", "", "t.rand = cheaprand()", ""},
