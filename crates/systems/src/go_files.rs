@@ -46,3 +46,23 @@ pub const LAB: &[(&str, &str)] = embed! { "lab/":
     "raft1/whitewater.go",
     "tester1/persister.go",
 };
+
+/// The adapter for hashicorp/raft.
+pub const HASHICORP: &[(&str, &str)] = embed! { "hashicorp/":
+    "go.mod" + ".txt",
+    "build.sh",
+    "entries.go",
+    "fsm.go",
+    "main.go",
+    "pipeline.go",
+    "prevote.go",
+    "prevote_absent.go",
+    "private.go",
+    "requests.go",
+    "snapshots.go",
+    "store.go",
+    "transport.go",
+};
+
+/// The project file for [`HASHICORP`], with the library's known failures.
+pub const HASHICORP_PROJECT: &str = include_str!("../languages/go/hashicorp/whitewater.toml");

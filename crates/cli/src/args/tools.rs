@@ -86,8 +86,8 @@ pub(crate) struct New {
     /// Create a Raft project in this language instead, in the folder NAME
     #[arg(long, value_enum, conflicts_with_all = ["from", "output"])]
     pub(crate) language: Option<Language>,
-    /// With --language go: create an adapter for your solution to this course's Raft lab
-    #[arg(long, value_name = "COURSE", value_parser = ["6.5840"], requires = "language")]
+    /// With --language go: create an adapter for your solution to MIT's Raft lab, or for hashicorp/raft
+    #[arg(long, value_name = "KIT", value_parser = ["6.5840", "hashicorp"], requires = "language")]
     #[arg(conflicts_with_all = ["from", "output"])]
     pub(crate) kit: Option<String>,
     /// Copy this scenario, with its comments: a file or a built-in name such as campaign/small

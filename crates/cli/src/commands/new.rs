@@ -84,11 +84,19 @@ const LAB: Template = Template {
     instruction: "complete its raft1/whitewater.go, then run it with Go 1.25 or 1.26",
 };
 
+const HASHICORP: Template = Template {
+    files: &[go_files::HASHICORP, go_files::CLIENT],
+    subject: go_files::HASHICORP_PROJECT,
+    generated: "/raft-sim",
+    instruction: "choose the library's version in go.mod, then run it with Go 1.25 or 1.26",
+};
+
 /// Writes a project. The folder may exist if it has none of the project's files and folders.
 fn project(new: &New, language: Language, program: &str) -> Result<(), Exit> {
-    let template = match (language, &new.kit) {
+    let template = match (language, new.kit.as_deref()) {
         (Language::Python, None) => PYTHON,
         (Language::Go, None) => GO,
+        (Language::Go, Some("hashicorp")) => HASHICORP,
         (Language::Go, Some(_)) => LAB,
         (Language::Python, Some(kit)) => {
             say(format_args!("error: the kit for {kit} is written in Go; pass --language go"));

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"slices"
+
+	ww "whitewater"
+
+	"github.com/hashicorp/raft"
+)
+
+// bootstrapIndex is the index of the initial configuration, which precedes the log that Whitewater checks.
+const bootstrapIndex = 1
+
+// founders returns the initial configuration.
+func founders(start ww.Start) (members ww.Members) {
+	count := start.Voters
+	if option := start.Options["members"]; option > 0 {
+		count = int(option)
+	}
+	for node := 1; node <= count; node++ {
+		members.Voters = append(members.Voters, node)
+	}
+	return members
+}
+
+func toMembers(configuration raft.Configuration) *ww.Members {
+	members := &ww.Members{}
+	for _, server := range configuration.Servers {
+		if server.Suffrage == raft.Voter {
+			members.Voters = append(members.Voters, nodeOf(server.ID))
+		} else {
+			members.Learners = append(members.Learners, nodeOf(server.ID))
+		}
+	}
+	return members
+}
+
+func toConfiguration(members ww.Members) (configuration raft.Configuration) {
+	for _, node := range slices.Concat(members.Voters, members.Learners) {
+		server := raft.Server{Suffrage: suffrage(&members, node), ID: serverID(node), Address: address(node)}
+		configuration.Servers = append(configuration.Servers, server)
+	}
+	return configuration
+}
+
+func toEntry(log *raft.Log) ww.Entry {
+	entry := ww.Entry{Term: log.Term}
+	if log.Type == raft.LogCommand {
+		entry.Command = string(log.Data)
+	} else if log.Type == raft.LogConfiguration && log.Index > bootstrapIndex {
+		entry.Members = toMembers(raft.DecodeConfiguration(log.Data))
+	}
+	return entry
+}
+
+func toLog(stored ww.IndexedEntry, start ww.Start) raft.Log {
+	entry, log := stored.Entry, raft.Log{Index: stored.Index, Term: stored.Entry.Term, Type: raft.LogNoop}
+	if stored.Index == bootstrapIndex {
+		members := founders(start)
+		entry.Members = &members
+	}
+	if entry.Members != nil {
+		log.Type, log.Data = raft.LogConfiguration, raft.EncodeConfiguration(toConfiguration(*entry.Members))
+	} else if entry.Command != "" {
+		log.Type, log.Data = raft.LogCommand, []byte(entry.Command)
+	}
+	return log
+}

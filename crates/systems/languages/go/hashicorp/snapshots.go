@@ -1,0 +1,118 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	ww "whitewater"
+	"whitewater/goroutines"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// retainedSnapshots is how many snapshots a node keeps.
+	retainedSnapshots = 2
+	// snapshotsKey is the named value that holds them.
+	snapshotsKey = "snapshots"
+)
+
+type snapshot struct {
+	ID                       string
+	Index, Term, ConfigIndex uint64
+	Members                  ww.Members
+	// Data is a value of type captured, in JSON.
+	Data string
+}
+
+func recoverSnapshots(p *goroutines.Process) (snapshots []snapshot) {
+	if stored := p.Value(snapshotsKey); stored != nil {
+		must(json.Unmarshal(stored, &snapshots))
+	} else if prepared := p.Start.Snapshot; prepared != nil {
+		// The scenario has put this one on the disk.
+		data, err := json.Marshal(prepared)
+		must(err)
+		snapshots = []snapshot{{
+			ID: "prepared", Index: prepared.LastIndex, Term: prepared.LastTerm, ConfigIndex: bootstrapIndex,
+			Members: founders(p.Start), Data: string(data),
+		}}
+	}
+	return snapshots
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func (s snapshot) meta() *raft.SnapshotMeta {
+	return &raft.SnapshotMeta{
+		Version: raft.SnapshotVersionMax, ID: s.ID, Index: s.Index, Term: s.Term, Size: int64(len(s.Data)),
+		Configuration: toConfiguration(s.Members), ConfigurationIndex: s.ConfigIndex,
+	}
+}
+
+func (s *store) List() (all []*raft.SnapshotMeta, _ error) {
+	for _, stored := range s.durable.snapshots {
+		all = append(all, stored.meta())
+	}
+	return all, nil
+}
+
+func (s *store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	for _, stored := range s.durable.snapshots {
+		if stored.ID == id {
+			return stored.meta(), io.NopCloser(strings.NewReader(stored.Data)), nil
+		}
+	}
+	return nil, nil, fmt.Errorf("no snapshot %s", id)
+}
+
+func (s *store) Create(
+	_ raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configIndex uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
+	return &sink{store: s, snapshot: snapshot{
+		ID: fmt.Sprintf("%d-%d-%d", term, index, time.Now().UnixMilli()), Index: index, Term: term,
+		ConfigIndex: configIndex, Members: *toMembers(configuration),
+	}}, nil
+}
+
+// sink is a snapshot that is being written. It appears atomically, like the renamed folder of a FileSnapshotStore.
+type sink struct {
+	store    *store
+	snapshot snapshot
+}
+
+func (s *sink) ID() string    { return s.snapshot.ID }
+func (s *sink) Cancel() error { return nil }
+
+func (s *sink) Write(data []byte) (int, error) {
+	s.snapshot.Data += string(data)
+	return len(data), nil
+}
+
+func (s *sink) Close() error {
+	return s.store.update(func(c *contents) []goroutines.Value {
+		c.snapshots = append([]snapshot{s.snapshot}, c.snapshots...)
+		slices.SortStableFunc(c.snapshots, func(a, b snapshot) int {
+			return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index))
+		})
+		c.snapshots = c.snapshots[:min(len(c.snapshots), retainedSnapshots)]
+		data, err := json.Marshal(c.snapshots)
+		must(err)
+		return []goroutines.Value{{Name: snapshotsKey, Data: data}}
+	})
+}
+
+// shown returns the snapshot with the index and term that the library gave it.
+func (s snapshot) shown() ww.Snapshot {
+	var content captured
+	must(json.Unmarshal([]byte(s.Data), &content))
+	return ww.Snapshot{LastIndex: s.Index, LastTerm: s.Term, State: content.State}
+}

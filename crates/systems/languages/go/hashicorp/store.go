@@ -1,0 +1,200 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	ww "whitewater"
+	"whitewater/goroutines"
+
+	"github.com/hashicorp/raft"
+)
+
+// The library's keys in the StableStore.
+const (
+	currentTerm  = "CurrentTerm"
+	lastVoteTerm = "LastVoteTerm"
+	lastVoteCand = "LastVoteCand"
+)
+
+// store is the LogStore, StableStore and SnapshotStore. As in raft-boltdb, each write is one transaction with its own
+// fsync, writers take turns, and readers see a write once it is durable.
+type store struct {
+	process *goroutines.Process
+	writer  sync.Mutex
+	durable contents
+	// retained is what was last passed to Retain.
+	retained []ww.IndexedEntry
+	// isBooting is true during NewRaft. No other goroutine exists yet, so an fsync blocks the whole process.
+	isBooting bool
+}
+
+// contents is immutable, except that the log may be appended to.
+type contents struct {
+	values map[string]string
+	// log is sorted by index. It may have gaps, and entries that a snapshot covers.
+	log []ww.IndexedEntry
+	// snapshots has the latest first.
+	snapshots []snapshot
+}
+
+func openStore(p *goroutines.Process) *store {
+	s := &store{process: p, retained: p.RetainedEntries(), isBooting: true}
+	c, disk := contents{values: map[string]string{}, log: slices.Clone(s.retained)}, p.Disk()
+	for i, entry := range disk.Log {
+		index := max(disk.Snapshot.LastIndex, bootstrapIndex) + 1 + uint64(i)
+		c.log = append(c.log, ww.IndexedEntry{Index: index, Entry: entry})
+	}
+	slices.SortFunc(c.log, func(a, b ww.IndexedEntry) int { return cmp.Compare(a.Index, b.Index) })
+	for _, key := range [...]string{currentTerm, lastVoteTerm, lastVoteCand} {
+		if value := p.Value(key); value != nil {
+			c.values[key] = string(value)
+		}
+	}
+	c.snapshots = recoverSnapshots(p)
+	s.durable = c
+	if isFounder := p.Start.Node <= len(founders(p.Start).Voters); len(c.values) == 0 && (isFounder || disk.Term > 0) {
+		s.bootstrap(disk)
+	}
+	return s
+}
+
+// bootstrap writes what raft.BootstrapCluster does, beneath any state that the scenario has put on the disk.
+func (s *store) bootstrap(disk goroutines.Disk) {
+	c := &s.durable
+	c.log = slices.Insert(c.log, 0, ww.IndexedEntry{Index: bootstrapIndex, Entry: ww.Entry{Term: 1}})
+	c.values[currentTerm] = strconv.FormatUint(max(disk.Term, 1), 10)
+	if disk.Vote > 0 {
+		c.values[lastVoteTerm], c.values[lastVoteCand] = c.values[currentTerm], string(address(disk.Vote))
+	}
+	var values []goroutines.Value
+	for _, key := range slices.Sorted(maps.Keys(c.values)) {
+		values = append(values, goroutines.Value{Name: key, Data: []byte(c.values[key])})
+	}
+	s.write(*c, values...)
+	s.process.Do.Sync()
+}
+
+// update runs a transaction. change returns the named values that it has changed.
+func (s *store) update(change func(*contents) []goroutines.Value) error {
+	s.writer.Lock()
+	defer s.writer.Unlock()
+	next := s.durable
+	values := change(&next)
+	s.write(next, values...)
+	if s.isBooting {
+		s.process.Do.Sync()
+	} else {
+		s.process.Sync()
+	}
+	s.durable = next
+	return nil
+}
+
+// write writes one record. The checks see the term, vote and log that a restart would recover from it.
+func (s *store) write(c contents, values ...goroutines.Value) {
+	disk := goroutines.Disk{Term: c.number(currentTerm)}
+	if c.number(lastVoteTerm) == disk.Term {
+		disk.Vote = nodeOf(c.values[lastVoteCand])
+	}
+	if len(c.snapshots) > 0 {
+		disk.Snapshot = c.snapshots[0].shown()
+	}
+	next := max(disk.Snapshot.LastIndex, bootstrapIndex) + 1
+	first := c.position(next)
+	disk.Log = make([]ww.Entry, 0, len(c.log)-first)
+	for _, stored := range c.log[first:] {
+		if stored.Index != next+uint64(len(disk.Log)) {
+			break
+		}
+		disk.Log = append(disk.Log, stored.Entry)
+	}
+	if outside := slices.Concat(c.log[:first], c.log[first+len(disk.Log):]); !slices.Equal(outside, s.retained) {
+		s.retained = outside
+		s.process.Do.Retain(outside)
+	}
+	s.process.Write(disk, values...)
+}
+
+func (c *contents) number(key string) uint64 {
+	number, _ := strconv.ParseUint(c.values[key], 10, 64)
+	return number
+}
+
+// position returns where the log has this index, or else the next higher one.
+func (c *contents) position(index uint64) int {
+	at, _ := slices.BinarySearchFunc(c.log, index, func(stored ww.IndexedEntry, index uint64) int {
+		return cmp.Compare(stored.Index, index)
+	})
+	return at
+}
+
+func (s *store) Get(key []byte) ([]byte, error) {
+	if value, ok := s.durable.values[string(key)]; ok {
+		return []byte(value), nil
+	}
+	return nil, errors.New("not found") // The library compares this text.
+}
+
+func (s *store) GetUint64(key []byte) (uint64, error) { return s.durable.number(string(key)), nil }
+
+func (s *store) Set(key, value []byte) error {
+	return s.update(func(c *contents) []goroutines.Value {
+		c.values = maps.Clone(c.values)
+		c.values[string(key)] = string(value)
+		return []goroutines.Value{{Name: string(key), Data: value}}
+	})
+}
+
+func (s *store) SetUint64(key []byte, value uint64) error {
+	return s.Set(key, strconv.AppendUint(nil, value, 10))
+}
+
+// IsMonotonic makes the library clear the log after it installs a snapshot, as it does for raft-wal.
+func (s *store) IsMonotonic() bool { return s.process.Option("monotonic_store", 0) == 1 }
+
+func (s *store) FirstIndex() (uint64, error) { return s.indexAt(0), nil }
+func (s *store) LastIndex() (uint64, error)  { return s.indexAt(len(s.durable.log) - 1), nil }
+
+func (s *store) indexAt(position int) uint64 {
+	if len(s.durable.log) == 0 {
+		return 0
+	}
+	return s.durable.log[position].Index
+}
+
+func (s *store) GetLog(index uint64, log *raft.Log) error {
+	at := s.durable.position(index)
+	if at == len(s.durable.log) || s.durable.log[at].Index != index {
+		return raft.ErrLogNotFound
+	}
+	*log = toLog(s.durable.log[at], s.process.Start)
+	return nil
+}
+
+func (s *store) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
+
+func (s *store) StoreLogs(logs []*raft.Log) error {
+	entries := make([]ww.IndexedEntry, len(logs))
+	for i, log := range logs {
+		entries[i] = ww.IndexedEntry{Index: log.Index, Entry: toEntry(log)}
+	}
+	return s.replace(logs[0].Index, logs[len(logs)-1].Index, entries)
+}
+
+func (s *store) DeleteRange(first, last uint64) error { return s.replace(first, last, nil) }
+
+func (s *store) replace(first, last uint64, entries []ww.IndexedEntry) error {
+	return s.update(func(c *contents) []goroutines.Value {
+		if from := c.position(first); from == len(c.log) {
+			c.log = append(c.log, entries...)
+		} else {
+			c.log = slices.Concat(c.log[:from], entries, c.log[max(from, c.position(last+1)):])
+		}
+		return nil
+	})
+}
