@@ -431,7 +431,12 @@ impl<S: System> World<S> {
         }
         let quorum = if self.remaining_faults().is_empty() { healthy } else { self.quorum_among(healthy) };
         match (quorum.count_ones(), self.unchallenged_leader()) {
-            (0, Some(leader)) => format!("although {leader} is connected to a healthy quorum"),
+            (_, Some(leader)) if quorum & leader.bit() == 0 => {
+                format!("although {leader} is connected to a healthy quorum")
+            }
+            (2.., _) if self.leader().is_some_and(|leader| quorum & leader.bit() == 0) => {
+                format!("although {} are up and could elect another leader", node_list(quorum))
+            }
             (1, _) => format!("although {} is up", node_list(quorum)),
             _ => format!("although {} are up and connected", node_list(quorum)),
         }
