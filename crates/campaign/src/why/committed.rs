@@ -78,9 +78,9 @@ impl Slice<'_> {
         let older =
             newest.is_some_and(|newest| newest.term != term) && !self.is_safe_anyway(node, moment, place);
         let what = entry(index, held);
-        let members = self.members(node, moment, copies);
-        let tally = self.tally("replicas", (node, moment), copies);
-        self.counted_in(node, moment, copies);
+        let members = self.committed_in(node, index, moment, copies);
+        let tally = self.tally("replicas", (node, moment), members, copies);
+        self.counted_in(node, moment, members, copies);
         if !self.tells_acknowledgements() && self.has_heard(node, moment) {
             self.tell_of(90, place, "§5.3", (Topic::Commit, format!("{node} commits {what}")));
         } else if !members.has_quorum(copies) {
@@ -295,7 +295,7 @@ impl Slice<'_> {
         (place, moment): (usize, Moment),
         copies: u64,
     ) {
-        let members = self.members(node, moment, copies);
+        let members = self.committed_in(node, index, moment, copies);
         let needed = members.has_quorum(copies) && !members.has_quorum(copies & !node.bit());
         if needed && self.needs_fsync() && self.film.stored(node, index, moment) != Some(held) {
             let text = (
@@ -303,7 +303,7 @@ impl Slice<'_> {
                 format!(
                     "{node} commits {} before its own copy is durable, {}",
                     entry(index, held),
-                    self.tally("replicas", (node, moment), copies & !node.bit())
+                    self.tally("replicas", (node, moment), members, copies & !node.bit())
                 ),
             );
             self.write_during_fsync(place, index);

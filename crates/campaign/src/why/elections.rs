@@ -32,9 +32,9 @@ impl Slice<'_> {
         let voters = ballot.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
         let told = self.tells_votes(moment);
         let without = self.without(node, moment);
-        let members = self.members(node, moment, voters);
-        let tally = self.tally("votes", (node, moment), voters);
-        self.counted_in(node, moment, voters);
+        let members = self.decided_in(node, moment, voters);
+        let tally = self.tally("votes", (node, moment), members, voters);
+        self.counted_in(node, moment, members, voters);
         self.candidacy(node, term);
         if (told || self.at_once(node, term, moment)) && !members.has_quorum(voters) {
             let odd = if ballot.odd.is_empty() {

@@ -7,12 +7,18 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId};
+use whitewater_sim::administered::Administered;
 
 impl Slice<'_> {
     /// The nodes that a quorum was counted from, such as `(votes: n1, n3)`. Names the configuration and its
     /// source, unless all nodes are voters.
-    pub(in crate::why) fn tally(&self, noun: &str, (node, moment): (NodeId, Moment), agreed: u64) -> String {
-        let members = self.members(node, moment, agreed);
+    pub(in crate::why) fn tally(
+        &self,
+        noun: &str,
+        (node, moment): (NodeId, Moment),
+        members: Membership,
+        agreed: u64,
+    ) -> String {
         let is_default = members == Membership::of_first(self.film.nodes().into());
         let names = commas(agreed);
         let used = || self.sourced(node, members, moment);
@@ -27,6 +33,39 @@ impl Slice<'_> {
                 format!("without a quorum ({noun}: {names}; {}; {})", shortfall(members, agreed), used())
             }
         }
+    }
+
+    /// The configuration in which a node was elected, or committed, in the step that ended at this moment. A
+    /// configuration that the step adopted counts only if it makes `agreed` a quorum.
+    pub(in crate::why) fn decided_in(&self, node: NodeId, moment: Moment, agreed: u64) -> Membership {
+        let members = self.members(node, moment, agreed);
+        self.began_in(node, moment).filter(|_| !members.has_quorum(agreed)).unwrap_or(members)
+    }
+
+    /// Like `decided_in`, for the commit of an index. Committing a configuration entry may lead to the next
+    /// configuration in the same step (§6), which had no say in the entries up to that one.
+    pub(in crate::why) fn committed_in(
+        &self,
+        node: NodeId,
+        index: Index,
+        moment: Moment,
+        copies: u64,
+    ) -> Membership {
+        let before = moment.saturating_sub(1);
+        let [old, new] = [before, moment].map(|moment| self.film.frame(node, moment).commit_index);
+        let pending = self.configurations(node, before).into_iter().find(|(at, _)| *at > old);
+        let precedes = pending.is_some_and(|(at, _)| (index..=new).contains(&at));
+        self.began_in(node, moment)
+            .filter(|_| precedes)
+            .unwrap_or_else(|| self.decided_in(node, moment, copies))
+    }
+
+    /// The configuration in which a step began. `None` for a restart or an administrator's request, which
+    /// set the configuration before the node counts.
+    fn began_in(&self, node: NodeId, moment: Moment) -> Option<Membership> {
+        let before = self.film.frame(node, moment.saturating_sub(1));
+        let (_, event) = self.film.event(node, moment)?;
+        (before.up && Administered::of(event).is_none()).then_some(before.members)
     }
 
     /// A configuration with its source, such as `voters {n1, n2} from entry 7`.
@@ -84,9 +123,14 @@ impl Slice<'_> {
     }
 
     /// Explains the configuration in which a node counted a quorum in the step that ended at this moment.
-    pub(in crate::why) fn counted_in(&mut self, node: NodeId, moment: Moment, agreed: u64) {
+    pub(in crate::why) fn counted_in(
+        &mut self,
+        node: NodeId,
+        moment: Moment,
+        members: Membership,
+        agreed: u64,
+    ) {
         let before = moment.saturating_sub(1);
-        let members = self.members(node, moment, agreed);
         self.configured.push((node, before));
         if let Some(index) = self.source(node, members, before) {
             self.proposed(node, index, before);

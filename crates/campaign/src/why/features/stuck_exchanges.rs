@@ -251,7 +251,8 @@ impl Slice<'_> {
                 true => ("pre-votes", "start an election", "thesis §9.6"),
                 false => ("votes", "become leader", "§5.2"),
             };
-            let tally = self.tally(noun, (node, film.before(place)), unused[0].1);
+            let (moment, agreed) = (film.before(place), unused[0].1);
+            let tally = self.tally(noun, (node, moment), self.members(node, moment, agreed), agreed);
             self.accuse_at(place, section, format!("{node} has a quorum {tally} but does not {next}"));
         }
     }
