@@ -2,7 +2,7 @@
 //! state was current, through a quorum or a lease.
 
 use crate::recording::tape::arrived;
-use crate::why::format::{kind, message, millis, nodes, occasion, ordinal, shortfall};
+use crate::why::format::{kind, message, millis, nodes, occasion, ordinal, shortfall, votes};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
@@ -180,20 +180,31 @@ impl Slice<'_> {
             self.tell_of(122, arrived, "", (Topic::Start, text));
         }
         replies.sort_by_key(|reply| reply.requested.unwrap_or(reply.arrived));
-        let Confirmation { by, requested, arrived } = replies.into_iter().rev().find(|reply| {
+        let mut counted = Vec::new();
+        let oldest = replies.into_iter().rev().find(|reply| {
+            if heard & reply.by.bit() == 0 && votes(members, reply.by) {
+                counted.push(*reply);
+            }
             heard |= reply.by.bit();
             members.has_quorum(heard)
         })?;
+        // The reply to the oldest message need not be the one that completes the quorum.
+        let Confirmation { by, requested, arrived } =
+            counted.into_iter().max_by_key(|reply| reply.arrived).unwrap_or(oldest);
         let age = |sent| millis(self.record(arrived).time - self.record(sent).time);
-        let text = match requested {
+        let mut text = match requested {
             Some(sent) => format!(
                 "{node} last hears from a quorum: {by} replies to a message sent {} earlier",
                 age(sent)
             ),
             None => format!("{node} last hears from a quorum"),
         };
+        let step = |sent: usize| self.record(sent).step;
+        if let Some(sent) = oldest.requested.filter(|sent| Some(step(*sent)) != requested.map(step)) {
+            text += &format!("; {} answered one sent {} earlier", oldest.by, age(sent));
+        }
         self.tell_of(121, arrived, "", (Topic::Start, text));
-        Some(requested.unwrap_or(arrived))
+        Some(oldest.requested.unwrap_or(oldest.arrived))
     }
 
     /// The position at which a read last reached the node that serves it at `place`.
