@@ -3,8 +3,9 @@
 
 use crate::recording::Moment;
 use crate::recording::tape::{arrived, is_sent, left};
-use crate::why::format::{entry, place as in_place};
+use crate::why::format::{entry, list, place as in_place};
 use crate::why::slice::{Claim, Slice, Topic};
+use std::collections::BTreeSet;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
@@ -159,10 +160,14 @@ impl Slice<'_> {
             };
             return self.accuse_at(place, "§7", (Topic::Snapshot, text));
         };
-        if let Some(other) = self.began_with(node, state, event) {
+        if let Some((other, chunks)) = self.began_with(node, state, event) {
+            let noun = if chunks.len() == 1 { "chunk" } else { "chunks" };
             let text = (
                 Topic::Snapshot,
-                format!("{text}: its first chunks came from {other}'s snapshot at index {state}"),
+                format!(
+                    "{text}: it had received {noun} {} of {other}'s snapshot at index {state}",
+                    list(chunks)
+                ),
             );
             return self.accuse_at(place, "figure 13", text);
         }
@@ -182,21 +187,25 @@ impl Slice<'_> {
         }
     }
 
-    /// Pieces of different snapshots do not fit together. Returns who had sent the node pieces of one up to `index` before this
-    /// last piece of another.
-    fn began_with(&self, node: NodeId, index: Index, last_piece: usize) -> Option<NodeId> {
+    /// Chunks of different snapshots do not fit together. Returns who had sent the node chunks of one up to
+    /// `index` before this last chunk of another, and their numbers.
+    fn began_with(&self, node: NodeId, index: Index, last_piece: usize) -> Option<(NodeId, BTreeSet<u32>)> {
         let own = |record: &Record| record.node == node;
-        let is_piece = |record: &Record| {
-            record.what == What::Received(Kind::InstallSnapshot)
-                && matches!(record.event().payload(), Some(Payload::InstallSnapshot { piece: 1.., .. }))
+        let chunk = |record: &Record| match (record.what, record.event().payload()) {
+            (What::Received(_), Some(Payload::InstallSnapshot { piece: piece @ 1.., .. })) => Some(piece),
+            _ => None,
         };
+        chunk(self.record(last_piece))?;
         let started =
             self.records(0, last_piece).rfind(|(_, record)| own(record) && record.what == What::Started);
         let since = started.map_or(0, |(place, _)| place);
-        let first = |record: &Record| own(record) && is_piece(record) && record.event().log_index() == index;
-        let is_last_piece = is_piece(&self.film.tape().records()[last_piece]);
-        let begun = self.records(since, last_piece).find(|(_, record)| is_last_piece && first(record));
-        begun.map(|(_, record)| record.peer)
+        let mut chunks = self
+            .records(since, last_piece)
+            .filter(|(_, record)| own(record) && record.event().log_index() == index)
+            .filter_map(|(_, record)| Some((record.peer, chunk(record)?)))
+            .peekable();
+        let (sender, _) = *chunks.peek()?;
+        Some((sender, chunks.filter(|(peer, _)| *peer == sender).map(|(_, chunk)| chunk).collect()))
     }
 
     /// A leader must start again if a follower has lost the first pieces of a snapshot. Reports the last snapshot that a leader
