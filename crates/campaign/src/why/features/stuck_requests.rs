@@ -2,11 +2,11 @@
 //! request from node to node, and blames the first step that could have advanced it and did not.
 
 use crate::recording::Moment;
-use crate::recording::tape::{receives, sends};
+use crate::recording::tape::{is_sent, receives, sends};
 use crate::why::format::{asked, kind, members, occasion, votes};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::Role;
-use whitewater_check::types::{Index, NodeId};
+use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, What};
@@ -245,11 +245,55 @@ impl Slice<'_> {
         if let Some((place, _)) = replies.find(|(place, _)| self.is_confirmed(asked, *place)) {
             self.accuse_at(place, READ, format!("{node} has heard from a quorum but never answers {what}"));
         } else if !self.film.tape().of_step(step).any(|(_, record)| matches!(record.what, What::Sent(_))) {
+            if let Some(round) = self.open_round(asked) {
+                return self.unrepeated_round(round, asked, what);
+            }
             self.accuse_at(
                 asked,
                 READ,
                 format!("{node} starts no quorum check for {what} and never answers it"),
             );
+        }
+    }
+
+    /// The position of the last Heartbeat that a leader sent in its term before a read arrived, if no quorum
+    /// had replied to the Heartbeats of that step. The read may wait for that quorum check to end.
+    fn open_round(&self, asked: usize) -> Option<usize> {
+        let node = self.record(asked).node;
+        let frame = self.film.frame(node, self.film.before(asked));
+        let own = |from| {
+            let records = self.records(from, asked);
+            records.filter(move |(_, it)| it.node == node && Term::from(it.term) == frame.term)
+        };
+        let (round, sent) = own(0).rfind(|(_, record)| sends(record, "Heartbeat"))?;
+        let replies = own(round).filter(|(_, reply)| {
+            let request = || self.film.tape().event(reply.cause).map(|(_, request)| request.cause);
+            receives(reply, "HeartbeatReply") && request() == Some(sent.step)
+        });
+        let heard = replies.fold(node.bit(), |set, (_, reply)| set | reply.peer.bit());
+        (!frame.members.has_quorum(heard)).then_some(round)
+    }
+
+    /// Messages may be lost, so a leader must repeat a quorum check that a read waits for.
+    fn unrepeated_round(&mut self, round: usize, asked: usize, what: &str) {
+        let (tape, Record { node, step, .. }) = (self.film.tape(), *self.record(round));
+        let text = format!("{node} sends a Heartbeat that no quorum has answered when {what} arrives");
+        self.tell_of(214, round, READ, text);
+        let mut later = self
+            .records(asked, usize::MAX)
+            .filter(|(_, record)| record.node == node)
+            .take_while(|(_, record)| !matches!(record.what, What::Became(_) | What::Crashed));
+        // A system may have several timers. One that sends nothing is not its heartbeat timer.
+        let beats = |record: &Record| {
+            record.what == What::Interval && tape.of_step(record.step).any(|(_, it)| is_sent(it))
+        };
+        let Some((timer, _)) = later.find(|(_, record)| beats(record)) else { return };
+        if !self.records(asked, usize::MAX).any(|(_, it)| it.node == node && sends(it, "Heartbeat")) {
+            let text = format!(
+                "{node} does not repeat the Heartbeat of step {step} on this or any later timer, and never \
+                 answers {what}"
+            );
+            self.accuse_at(timer, READ, text);
         }
     }
 }
