@@ -66,6 +66,8 @@ pub struct Film {
     matches: Vec<BTreeMap<NodeId, (Moment, Index)>>,
     /// The shortest election timeout.
     patience: Nanos,
+    /// The longest election timeout.
+    pub(crate) election_timeout_max: Nanos,
     /// Whether writes survive a crash without an fsync.
     pub(crate) keeps_writes: bool,
     /// For each node.
@@ -127,13 +129,14 @@ fn shoot(
     detail: Detail,
 ) -> Result<(Verdict, Film), Unsupported> {
     let patience = plan.timing.election_timeout_min;
+    let election_timeout_max = plan.timing.election_timeout_max;
     let keeps_writes = plan.disk.crash_leaves == CrashLeaves::All;
     let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes)));
     let camera = Camera { recorder: Rc::clone(&recorder), last, detail };
     let settings = Settings { keep: Keep::All, ..*settings };
     let verdict = runner.watched(plan, &settings, Box::new(camera))?;
-    let film = Film { patience, keeps_writes, ..recorder.take().developed(verdict.trace.clone()) };
-    Ok((verdict, film))
+    let film = recorder.take().developed(verdict.trace.clone());
+    Ok((verdict, Film { patience, election_timeout_max, keeps_writes, ..film }))
 }
 
 impl Film {

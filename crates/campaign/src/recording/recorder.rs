@@ -149,6 +149,7 @@ impl Recorder {
             snapshots,
             matches,
             patience: 0,
+            election_timeout_max: 0,
             keeps_writes: false,
             plights,
             findings,

@@ -3,6 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::tape::{arrived, is_sent, left};
+use crate::why::faults::NOMINAL_RATE;
 use crate::why::format::{end, list, message, millis, nodes, occasion, ordinal, role};
 use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeMap;
@@ -76,18 +77,50 @@ impl Slice<'_> {
             own(record) && Administered::of(record) == Some(Administered::TransferAsked) && !is_refused
         };
         let since = self.records(0, place).rfind(|(_, record)| is_over(record)).map_or(0, |(place, _)| place);
-        let Some((began, asked)) = self.records(since, place).find(|(_, record)| begins(record)) else {
-            return;
+        let requests: Vec<_> = self.records(since, place).filter(|(_, record)| begins(record)).collect();
+        // An accepted request for another target starts a new transfer, with a new deadline.
+        let is_replaced = |(began, asked): &(usize, &Record)| {
+            let open = *began..self.overdue_timer(*began, place).unwrap_or(place);
+            requests.iter().any(|(at, other)| open.contains(at) && other.peer != asked.peer)
         };
+        let Some(&(began, asked)) = requests.iter().find(|request| !is_replaced(request)) else { return };
         let waits = refused.time - asked.time;
         if waits > PATIENCE * self.film.patience() {
             let (to, seconds) = (asked.peer, waits / 1_000_000_000);
             let text =
                 format!("{leader} still rejects requests {seconds}s into its leadership transfer to {to}");
-            self.accuse_at(place, "thesis §3.10", text);
+            self.tell_of(213, place, "thesis §3.10", text);
+            if let Some(timer) = self.overdue_timer(began, place) {
+                let text = format!(
+                    "{leader} does not abort the transfer to {to} when its timer fires {} after the request; \
+                     the max election timeout is {}",
+                    millis(self.record(timer).time - asked.time),
+                    millis(self.film.election_timeout_max)
+                );
+                self.accuse_at(timer, "thesis §3.10", text);
+            }
             self.admin_request(began);
             self.removed_target(began);
         }
+    }
+
+    /// The first timer of a node before `until` that fires more than the longest election timeout after
+    /// `began`, by the node's own clock.
+    fn overdue_timer(&self, began: usize, until: usize) -> Option<usize> {
+        let Record { node, time: mut last, .. } = *self.record(began);
+        let limit = u128::from(self.film.election_timeout_max) * u128::from(NOMINAL_RATE);
+        let (mut rate, mut elapsed) = (NOMINAL_RATE, 0);
+        for (place, record) in self.records(0, until).filter(|(_, record)| record.node == node) {
+            elapsed += u128::from(record.time.saturating_sub(last)) * u128::from(rate);
+            last = last.max(record.time);
+            // A jump only brings the deadline forward, so ignoring it never blames a correct step.
+            if let TraceEvent::ClockRate { parts_per_million, ahead_ms: 0 } = record.event() {
+                rate = parts_per_million;
+            } else if elapsed > limit && matches!(record.what, What::Interval | What::ElectionTimeout) {
+                return Some(place);
+            }
+        }
+        None
     }
 
     /// Reports the faults that last until the end of the run and keep a node from working.

@@ -186,6 +186,7 @@ pub(crate) const CAUSES: &[(&str, &str)] = &[
     ("change-done-before-commit", "as complete"),
     ("inherited-joint-stays", "never appends the final configuration"),
     ("transfers-for-ever", "is asked to transfer leadership"),
+    ("transfers-for-ever", "does not abort the transfer"),
     ("mixes-snapshots", "it had received chunk"),
     ("removed-servers-stand", "in its committed configuration"),
 ];
