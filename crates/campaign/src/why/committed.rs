@@ -79,7 +79,8 @@ impl Slice<'_> {
             newest.is_some_and(|newest| newest.term != term) && !self.is_safe_anyway(node, moment, place);
         let what = entry(index, held);
         let members = self.committed_in(node, index, moment, copies);
-        let tally = self.tally("replicas", (node, moment), members, copies);
+        let noun = if enough.iter().any(|one| self.lacks(*one, index, held)) { "acks" } else { "replicas" };
+        let tally = self.tally(noun, (node, moment), members, copies);
         self.counted_in(node, moment, members, copies);
         if !self.tells_acknowledgements() && self.has_heard(node, moment) {
             self.tell_of(90, place, "§5.3", (Topic::Commit, format!("{node} commits {what}")));
@@ -92,7 +93,7 @@ impl Slice<'_> {
         } else if older {
             let text = (
                 Topic::Commit,
-                format!("{node} commits {what} in term {term} by counting replicas ({})", commas(copies)),
+                format!("{node} commits {what} in term {term} by counting {noun} ({})", commas(copies)),
             );
             self.accuse_at(place, "§5.4.2", text);
         } else {
@@ -111,6 +112,15 @@ impl Slice<'_> {
             }
         }
         self.ask(Claim::Led(node, term));
+    }
+
+    /// Returns true if a node did not hold this entry when it sent an ack that covers it.
+    fn lacks(&self, one: Acknowledged, index: Index, held: Entry) -> bool {
+        self.sent_at(one.arrived).is_some_and(|(by, moment)| {
+            self.film.frame(by, moment).up
+                && self.film.entry(by, index, moment) != Some(held)
+                && !self.is_unseen(by, index, moment)
+        })
     }
 
     /// Reports the latest ack below `index` that a leader received while its own log already reached that
@@ -211,6 +221,7 @@ impl Slice<'_> {
         let step = film.tape().records()[sent].step;
         let seen = film.moments()[moment].ended == Some((step, by));
         if let Some(at) = differs(ours, &film.reel(by).memory.whole(moment), index).filter(|_| seen) {
+            self.false_acks.extend(self.false_ack(leader, sent, moment));
             return self.parted_from(leader, by, at, (step, moment));
         }
         let landed = self.landed(by, sent);
@@ -221,6 +232,33 @@ impl Slice<'_> {
                 true => self.tell_of(110, sent, "figure 2", text),
                 false => self.accuse_at(sent, "figure 2", text),
             }
+        }
+    }
+
+    /// Describes the ack sent at this position, if its sender could have known that its log differs from the
+    /// leader's. A node compares only terms, and may trust what it has committed.
+    fn false_ack(&self, leader: NodeId, sent: usize, moment: Moment) -> Option<(usize, String)> {
+        let (film, ack) = (self.film, self.record(sent));
+        let (by, index, term) = (ack.node, ack.event().log_index(), Term::from(ack.term));
+        let (place, event) = film.tape().event(ack.step)?;
+        let (own, theirs) = (film.entry(by, index, moment), film.entry(leader, index, moment)?);
+        let is_current = [by, leader].into_iter().all(|node| film.frame(node, moment).term == term);
+        let is_trusted = index <= film.frame(by, moment).commit_index || self.is_unseen(by, index, moment);
+        let text = format!(
+            "{by} acks index {index}{}; it has {} where {leader} has {}",
+            occasion(event),
+            in_place(index, own),
+            entry(index, theirs)
+        );
+        (is_current && !is_trusted && own.is_none_or(|own| own.term != theirs.term)).then_some((place, text))
+    }
+
+    /// Blames the first counted ack of entries that differ from the leader's, unless that step or an earlier
+    /// one is blamed already.
+    pub(super) fn blame_false_ack(&mut self) {
+        let Some((place, text)) = std::mem::take(&mut self.false_acks).into_iter().min() else { return };
+        if !self.told.iter().any(|told| told.line.broken && told.place <= place) {
+            self.accuse_at(place, "figure 2", (Topic::Log, text));
         }
     }
 

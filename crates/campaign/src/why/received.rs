@@ -253,7 +253,7 @@ impl Slice<'_> {
 
     /// Returns true if a log reaches this index but the entry was never seen. A snapshot may have replaced entries in
     /// the same step that added them.
-    fn is_unseen(&self, node: NodeId, index: Index, moment: Moment) -> bool {
+    pub(super) fn is_unseen(&self, node: NodeId, index: Index, moment: Moment) -> bool {
         index <= self.film.frame(node, moment).last_index && self.film.entry(node, index, moment).is_none()
     }
 

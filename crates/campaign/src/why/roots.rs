@@ -46,6 +46,7 @@ impl Slice<'_> {
         }
         self.work();
         self.check_configurations();
+        self.blame_false_ack();
         if let Some(first) = first.filter(|_| self.told.len() < 2) {
             self.what_it_was_doing(first);
         }

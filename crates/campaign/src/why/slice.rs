@@ -90,6 +90,8 @@ pub(super) struct Slice<'a> {
     pub(super) configured: Vec<(NodeId, Moment)>,
     /// A step that counted a quorum in a superseded configuration. It is blamed if no other step is.
     pub(super) lagging: Option<(NodeId, Moment, String)>,
+    /// The steps that sent a counted ack of entries that differ from the leader's, by position.
+    pub(super) false_acks: Vec<(usize, String)>,
     /// Caches `adopts_on_append`.
     pub(super) on_append: OnceCell<bool>,
     open: VecDeque<(u8, Claim)>,
@@ -121,6 +123,7 @@ impl<'a> Slice<'a> {
             timed: false,
             configured: Vec::new(),
             lagging: None,
+            false_acks: Vec::new(),
             on_append: OnceCell::new(),
             told: Vec::new(),
             open: VecDeque::new(),

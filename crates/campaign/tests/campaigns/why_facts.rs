@@ -25,6 +25,9 @@ const RULES: &[Rule] = &[
     ("commits entry # in term # (replicas: *", |c| {
         c.nodes(2) == c.granted_by("AppendEntries reply", c.number(0))
     }),
+    ("commits entry # in term # (acks: *", |c| {
+        c.nodes(2) == c.granted_by("AppendEntries reply", c.number(0))
+    }),
     ("commits entry #", |c| c.does(|r| r.what == What::Committed && (r.a + 1..=r.b).contains(&c.number(0)))),
     ("only # of # votes (*", |c| {
         c.nodes(2) == c.granted_by("RequestVote reply", 0) && c.nodes(2).len() == c.number(0) as usize
