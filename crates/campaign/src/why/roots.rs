@@ -279,7 +279,7 @@ impl Slice<'_> {
                 200,
                 place,
                 "",
-                (Topic::End, format!("entry {index} is durable on {disks} of {nodes} nodes")),
+                (Topic::End, format!("entry {index} is durable on {disks} of {nodes} voters")),
             );
         }
     }
