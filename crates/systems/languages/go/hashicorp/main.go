@@ -23,8 +23,8 @@ const maxElectionTimeout = 2 * time.Second
 var version string
 
 var options = []string{
-	"entries_per_append", "max_in_flight", "snapshot_every", "trailing_logs", "monotonic_store", "members",
-	"single_changes", "read_index", "heartbeat_fast_path", "rpc_timeout",
+	"entries_per_append", "snapshot_every", "trailing_logs", "monotonic_store", "members", "single_changes",
+	"read_index", "heartbeat_fast_path", "rpc_timeout",
 }
 
 func main() {

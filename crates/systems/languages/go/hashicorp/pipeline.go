@@ -1,6 +1,7 @@
 package main
 
 import (
+	"reflect"
 	"time"
 
 	"whitewater/goroutines"
@@ -10,6 +11,15 @@ import (
 
 // unlimitedInFlight stands in for `max_in_flight: 0`. NetworkTransport had this limit before it became a setting.
 const unlimitedInFlight = 130
+
+// defaultInFlight is the limit of this version's NetworkTransport.
+var defaultInFlight uint64 = unlimitedInFlight
+
+func init() {
+	if _, ok := reflect.TypeFor[raft.NetworkTransportConfig]().FieldByName("MaxRPCsInFlight"); ok {
+		defaultInFlight, options = 2, append(options, "max_in_flight")
+	}
+}
 
 // pipeline sends AppendEntries on one connection without waiting for the responses.
 type pipeline struct {
@@ -24,7 +34,7 @@ type pipeline struct {
 }
 
 func (t *transport) AppendEntriesPipeline(to raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
-	limit := t.process.Option("max_in_flight", 2)
+	limit := t.process.Option("max_in_flight", defaultInFlight)
 	if limit == 1 {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	} else if limit == 0 {

@@ -98,7 +98,8 @@ func (s *sink) Write(data []byte) (int, error) {
 }
 
 func (s *sink) Close() error {
-	return s.store.update(func(c *contents) []goroutines.Value {
+	next := s.store.persist(func(c *contents) []goroutines.Value {
+		c.snapshotWrites++
 		c.snapshots = append([]snapshot{s.snapshot}, c.snapshots...)
 		slices.SortStableFunc(c.snapshots, func(a, b snapshot) int {
 			return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index))
@@ -108,6 +109,11 @@ func (s *sink) Close() error {
 		must(err)
 		return []goroutines.Value{{Name: snapshotsKey, Data: data}}
 	})
+	// One fsync may complete two snapshots, whose goroutines then resume in either order.
+	if durable := &s.store.durable; next.snapshotWrites > durable.snapshotWrites {
+		durable.snapshots, durable.snapshotWrites = next.snapshots, next.snapshotWrites
+	}
+	return nil
 }
 
 // shown returns the snapshot with the index and term that the library gave it.

@@ -22,14 +22,15 @@ const (
 )
 
 // store is the LogStore, StableStore and SnapshotStore. As in raft-boltdb, each write is one transaction with its own
-// fsync, writers take turns, and readers see a write once it is durable.
+// fsync, writers take turns, and readers see a write once it is durable. Snapshots are files, and wait for no writer.
 type store struct {
 	process *goroutines.Process
 	writer  sync.Mutex
-	durable contents
+	// written is ahead of durable during an fsync.
+	written, durable contents
 	// retained is what was last passed to Retain.
 	retained []ww.IndexedEntry
-	// isBooting is true during NewRaft. No other goroutine exists yet, so an fsync blocks the whole process.
+	// isBooting is true during NewRaft.
 	isBooting bool
 }
 
@@ -39,7 +40,8 @@ type contents struct {
 	// log is sorted by index. It may have gaps, and entries that a snapshot covers.
 	log []ww.IndexedEntry
 	// snapshots has the latest first.
-	snapshots []snapshot
+	snapshots      []snapshot
+	snapshotWrites int
 }
 
 func openStore(p *goroutines.Process) *store {
@@ -60,6 +62,7 @@ func openStore(p *goroutines.Process) *store {
 	if isFounder := p.Start.Node <= len(founders(p.Start).Voters); len(c.values) == 0 && (isFounder || disk.Term > 0) {
 		s.bootstrap(disk)
 	}
+	s.written = s.durable
 	return s
 }
 
@@ -76,23 +79,25 @@ func (s *store) bootstrap(disk goroutines.Disk) {
 		values = append(values, goroutines.Value{Name: key, Data: []byte(c.values[key])})
 	}
 	s.write(*c, values...)
-	s.process.Do.Sync()
+	s.process.Sync()
 }
 
 // update runs a transaction. change returns the named values that it has changed.
 func (s *store) update(change func(*contents) []goroutines.Value) error {
 	s.writer.Lock()
 	defer s.writer.Unlock()
-	next := s.durable
-	values := change(&next)
-	s.write(next, values...)
-	if s.isBooting {
-		s.process.Do.Sync()
-	} else {
-		s.process.Sync()
-	}
-	s.durable = next
+	next := s.persist(change)
+	s.durable.values, s.durable.log = next.values, next.log
 	return nil
+}
+
+// persist writes a change, and returns the resulting contents once they are durable.
+func (s *store) persist(change func(*contents) []goroutines.Value) contents {
+	values := change(&s.written)
+	next := s.written
+	s.write(next, values...)
+	s.process.Sync()
+	return next
 }
 
 // write writes one record. The checks see the term, vote and log that a restart would recover from it.
@@ -151,6 +156,11 @@ func (s *store) Set(key, value []byte) error {
 }
 
 func (s *store) SetUint64(key []byte, value uint64) error {
+	// NewRaft writes back the term that it has just read. Waiting for that would only delay the start, during which
+	// the node's configuration cannot be reported.
+	if s.isBooting && value == s.durable.number(string(key)) {
+		return nil
+	}
 	return s.Set(key, strconv.AppendUint(nil, value, 10))
 }
 
