@@ -46,11 +46,15 @@ impl Slice<'_> {
             return false;
         }
         let all = self.configurations(node, moment);
-        let Some(&(_, latest)) = all.last() else {
+        let Some(&(latest_index, latest)) = all.last() else {
             return !self.is_initial(frame.members)
                 && frame.members.everybody() != 0
                 && self.adopts_on_append();
         };
+        // A single voter can append, commit and compact a configuration in one step, so that no log shows it.
+        if latest.voters.count_ones() == 1 && latest_index < frame.covered && frame.members.is_joint() {
+            return false;
+        }
         let compacted = all.iter().rposition(|(index, _)| *index <= frame.covered);
         let is_compacted = |row| all[row..].iter().all(|(_, members)| *members != frame.members);
         latest != frame.members && (self.adopts_on_append() || compacted.is_some_and(is_compacted))
