@@ -41,6 +41,12 @@ pub(super) fn fit(entry: &Entry, probe: &mut Probe) -> Result<String, String> {
         }
         file["system"] = json!({ probe.system: options });
         remove_actions(&mut file, &refused);
+        // With CheckQuorum, a leader may step down before its successor is elected.
+        for action in file.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
+            if action["when"] == "count(leaders) > 1" {
+                action["when"] = "leader elected".into();
+            }
+        }
         retain(&mut file, "start", "/entries/one_of", |count| count.as_u64() <= Some(MAX_INITIAL_ENTRIES));
     }
     Ok(format!("{file:#}\n"))
