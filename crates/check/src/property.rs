@@ -225,7 +225,7 @@ impl Property {
             Self::PreVoteChangesNothing => "PreVote request changed a node's state",
             Self::FreshReads => "read was stale or unconfirmed",
             Self::StepsDownInTime => "leader without a quorum did not step down",
-            Self::PreVoteByTheRule => "pre-vote skipped, miscounted or wrongly granted",
+            Self::PreVoteByTheRule => "pre-vote skipped or mishandled",
             Self::TransferByTheRule => "premature, stale or misreported transfer",
             Self::StaysWithLeader => "vote granted despite an active leader",
             Self::OneChangeAtATime => "more than one membership change at once",

@@ -153,7 +153,7 @@ fn a_snapshot_carries_the_configuration_as_of_its_index() {
         bench.step(4);
         bench
     };
-    persist(old).assert_clean();
+    persist(Membership::default()).assert_clean();
     install(new).assert_clean();
     assert_says(&install(old), Property::MembersFromLog, "n4 uses voters {n1, n2, n3};");
     assert_says(&install(Membership::default()), Property::MembersFromLog, "n4 has no configuration");
