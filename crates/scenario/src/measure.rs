@@ -6,7 +6,7 @@
 use std::fmt;
 
 /// Something that a scenario can measure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Measure {
     /// From the first candidacy since the last leader was elected until the next leader is elected.
     ElectionTime,

@@ -18,7 +18,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, Term};
 
 /// Everything that one run needs, except for the code of the system under test.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Plan {
     /// The name of the scenario.
     pub name: String,
@@ -88,7 +88,7 @@ impl Plan {
 }
 
 /// Selects the system under test, its options and any planted bugs.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SystemConfig {
     /// The name of the system, as shown by `whitewater list systems`.
     pub name: String,
@@ -130,7 +130,7 @@ impl SystemConfig {
 pub type SystemChoice = SystemConfig;
 
 /// The timeouts of the cluster, in nanoseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
     /// The shortest election timeout.
     pub election_timeout_min: Nanos,
@@ -141,7 +141,7 @@ pub struct Timing {
 }
 
 /// How messages travel on a link.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LinkPlan {
     /// How long a message travels, in nanoseconds.
     pub latency: Distribution,
@@ -175,7 +175,7 @@ impl LinkPlan {
 }
 
 /// How messages travel in the cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NetworkPlan {
     /// The plan of every link that is not in `links`.
     pub all: LinkPlan,
@@ -203,7 +203,7 @@ impl NetworkPlan {
 }
 
 /// How disks behave.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DiskPlan {
     /// How long one sync takes, in nanoseconds.
     pub sync: Distribution,
@@ -212,7 +212,7 @@ pub struct DiskPlan {
 }
 
 /// What a crash leaves of records that were written and not synced.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum CrashLeaves {
     /// A random number of the first ones, and perhaps a part of the next one.
     #[default]
@@ -227,7 +227,7 @@ pub enum CrashLeaves {
 }
 
 /// The clocks of the nodes. The rate and the offset of each clock are drawn once.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ClockPlan {
     /// How much faster or slower than virtual time a clock may run, in parts per million.
     pub drift_ppm: u32,
@@ -236,7 +236,7 @@ pub struct ClockPlan {
 }
 
 /// What some disks hold at the start.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Stored {
     /// The nodes, as bits.
     pub nodes: u64,
@@ -247,7 +247,7 @@ pub struct Stored {
 }
 
 /// A group of clients that behave alike.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClientPlan {
     /// How many clients there are.
     pub count: u32,
@@ -264,7 +264,7 @@ pub struct ClientPlan {
 }
 
 /// When a client sends its next request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Pace {
     /// Open loop: this long after the last request, answered or not.
     Every(Distribution),
@@ -288,7 +288,7 @@ impl ClientPlan {
 }
 
 /// One act of a timeline.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TimelineAct {
     /// When the act is due.
     pub due: Due,
@@ -303,7 +303,7 @@ pub struct TimelineAct {
 }
 
 /// When an act is due.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Due {
     /// At this virtual time.
     At(Nanos),
@@ -325,7 +325,7 @@ impl Due {
 }
 
 /// Random faults: one entry of a scenario's `chaos`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Chaos {
     /// When the faults happen.
     pub pace: Strikes,
@@ -334,7 +334,7 @@ pub struct Chaos {
 }
 
 /// When random faults happen.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Strikes {
     /// Again and again, with this time between two faults, in nanoseconds.
     Every(Distribution),
@@ -343,7 +343,7 @@ pub enum Strikes {
 }
 
 /// A fault that the nemesis may choose.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Pick {
     /// How often the fault is chosen, relative to the others; 0 means never.
     pub weight: u32,
@@ -354,7 +354,7 @@ pub struct Pick {
 }
 
 /// Something that must hold in addition to safety.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Expect {
     /// This property is violated.
     Violates(whitewater_check::property::Property),
@@ -388,7 +388,7 @@ impl Expect {
 }
 
 /// A bound on a measured value, in the unit of its measure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bound {
     /// At most this.
     AtMost(u64),

@@ -7,11 +7,11 @@ use whitewater_check::types::{Nanos, NodeId};
 /// Any predicate that a scenario can state. Unlike [`Predicate`] it is opaque, so the language can grow.
 ///
 /// [`Condition::parse`] reads it from text, and its `Display` is that text with regular spacing.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition(pub(super) Expression);
 
 /// Whatever a [`Predicate`] can represent is a `Basic`, so equal texts give equal values.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Expression {
     Basic(Predicate),
     Comparison(Operand, Compare, Operand),
@@ -24,20 +24,20 @@ pub(super) enum Expression {
 }
 
 /// What is expected of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Verb {
     Completed,
     Answered,
 }
 
 /// One side of a comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Operand {
     pub quantity: Quantity,
     pub offset: i128,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Quantity {
     Number(u64),
     Count(Group),
@@ -48,7 +48,7 @@ pub(super) enum Quantity {
 }
 
 /// The role of a node in the committed configuration.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum MemberRole {
     Voter,
     Learner,

@@ -41,7 +41,7 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 
 /// A node as a predicate sees it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeView {
     /// Whether the process runs; a paused one does. If it does not run, no other field is read.
     pub up: bool,
@@ -94,7 +94,7 @@ pub trait ClusterView {
 }
 
 /// A set of nodes that can be counted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Group {
     /// Live leaders. Two nodes can lead at the same time, in different terms.
     Leaders,
@@ -109,7 +109,7 @@ pub enum Group {
 }
 
 /// A number that every node has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Field {
     /// Its current term.
     Term,
@@ -122,7 +122,7 @@ pub enum Field {
 }
 
 /// How two numbers are compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Compare {
     /// `==`
     Equal,
@@ -141,7 +141,7 @@ pub enum Compare {
 /// A condition that holds in a cluster at a given moment, or does not.
 ///
 /// [`Predicate::parse`] makes it from text. Its `Display` is that text again, with regular spacing.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Predicate {
     /// A live node is the leader.
     LeaderElected,

@@ -18,7 +18,7 @@ use std::fmt;
 use whitewater_check::types::Nanos;
 
 /// A distribution of times, in nanoseconds.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Distribution {
     /// Always the same.
     Constant(Nanos),
@@ -34,13 +34,13 @@ pub enum Distribution {
 }
 
 /// A distribution with a long tail, as a table of quantiles.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Quantiles {
     law: Law,
     knots: [Nanos; KNOTS],
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Law {
     Exponential { mean: Nanos },
     Lognormal { median: Nanos, p99: Nanos },

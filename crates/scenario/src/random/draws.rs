@@ -120,7 +120,7 @@ pub fn address_of(name: &str) -> u64 {
 }
 
 /// A probability, as an integer threshold out of 2^32.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Chance(i64);
 
 impl Chance {

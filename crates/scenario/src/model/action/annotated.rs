@@ -5,7 +5,7 @@ use crate::model::action::{Act, Order, Target};
 use crate::predicate::Condition;
 
 /// An action with its annotations. [`Act::bare`] gives the action, and methods of the plan give the rest.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Annotated {
     pub(crate) act: Act,
     /// The name by which conditions refer to the action.
@@ -17,7 +17,7 @@ pub struct Annotated {
 }
 
 /// When a condition is expected to hold.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Quantifier {
     /// At the end of the run.

@@ -5,7 +5,7 @@ use crate::text::names;
 use whitewater_check::membership::Membership;
 
 /// Who is to belong to the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Change {
     /// These nodes vote from now on.
     Add(Target),

@@ -19,7 +19,7 @@ use whitewater_check::operation::Operation;
 use whitewater_check::types::{Nanos, NodeId, Term};
 
 /// Something that is done to the cluster. A fault is data, and only the world applies it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Act {
     /// Machines lose power: memory and unsynced records are lost.
     Crash(Target),
@@ -81,7 +81,7 @@ pub enum Act {
 
 /// What an administrator asks a node for in an [`Act::Administer`].
 #[non_exhaustive]
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Order {
     /// Hand leadership over to this node (thesis §3.10). Of several nodes, one is drawn.
     Transfer(Target),
@@ -98,7 +98,7 @@ pub enum Order {
 }
 
 /// What the client of an [`Act::Ask`] asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Ask {
     /// Read a key.
     Get(u32),
@@ -126,7 +126,7 @@ impl Ask {
 }
 
 /// What happens to a message that an interception picks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Interference {
     /// It is dropped.
     Drop,
@@ -139,7 +139,7 @@ pub enum Interference {
 }
 
 /// Which messages an interception picks, among those that are sent while it is in force.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MessagePick {
     /// Only messages of this kind.
     pub kind: Option<Kind>,
@@ -166,7 +166,7 @@ impl MessagePick {
 }
 
 /// Which messages are lost when a node is isolated, or held when it is clogged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Direction {
     /// Messages in both directions.
     Both,
@@ -177,7 +177,7 @@ pub enum Direction {
 }
 
 /// The nodes that an act is about. Roles are looked up when the act is due.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Target {
     /// The leader of the highest term among the live nodes.
     Leader,

@@ -7,7 +7,7 @@ use whitewater_check::types::Nanos;
 
 /// Delays the next message of one kind on each selected link, and drops later messages of that kind there.
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Straggle {
     /// The kind of message. `None` draws one of the kinds that the system has sent in this run.
     pub kind: Option<Kind>,
@@ -23,7 +23,7 @@ pub struct Straggle {
 
 /// One end of a message.
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Endpoint {
     /// The node that sends it.
     Sender,

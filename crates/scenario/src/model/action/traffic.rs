@@ -7,7 +7,7 @@ use whitewater_check::types::Term;
 
 /// What an [`Act::Traffic`](crate::model::plan::Act::Traffic) does to the traffic between nodes.
 #[non_exhaustive]
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Traffic {
     /// The cluster is split into two halves, drawn. Only nodes of one half reach each other.
     Halve,
@@ -31,7 +31,7 @@ pub enum Traffic {
 
 /// Which messages an act is about. It can say more than a [`MessagePick`], which names nodes.
 #[non_exhaustive]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Messages {
     /// Only messages of this kind.
     pub kind: Option<Kind>,
@@ -46,7 +46,7 @@ pub struct Messages {
 }
 
 /// Which of the messages that match, counted from 1.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Nth {
     /// All of them.
     #[default]
