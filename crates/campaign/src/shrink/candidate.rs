@@ -21,7 +21,7 @@ const FAULT: u64 = 12;
 const ACT: u64 = 2;
 
 /// The work to create a cluster, in steps.
-const RUN: u64 = 25;
+pub(super) const RUN: u64 = 25;
 
 /// To start a node with this many entries on its disk is as much work as a step.
 const ENTRIES: u64 = 8;
@@ -82,9 +82,18 @@ pub fn faults(plan: &Plan) -> usize {
 
 /// The cost of a plan for a reader, in steps.
 pub(super) fn cost(plan: &Plan, seen: Sighting) -> u64 {
-    let acts = plan.timeline.iter().filter(|act| time_of(act) <= seen.time);
+    cost_until(plan, seen.time) + u64::from(seen.step)
+}
+
+/// The cost of a plan apart from its steps, if the failure shows after its last act.
+pub(super) fn cost_without_steps(plan: &Plan) -> u64 {
+    cost_until(plan, plan.run_for)
+}
+
+fn cost_until(plan: &Plan, time: Nanos) -> u64 {
+    let acts = plan.timeline.iter().filter(|act| time_of(act) <= time);
     let weight = |act: &TimelineAct| if is_fault(act) { FAULT } else { ACT };
-    acts.map(weight).sum::<u64>() + history(plan) + luck(plan) + u64::from(seen.step) + u64::from(plan.nodes)
+    acts.map(weight).sum::<u64>() + history(plan) + luck(plan) + u64::from(plan.nodes)
 }
 
 /// The cost of what disks hold at the start, in steps. Long logs and large terms cost more than others.
@@ -129,7 +138,9 @@ impl Goal {
     /// The settings for the run of a candidate, which ends after `max_events` events at the latest.
     pub(super) fn settings(&self, max_events: u64) -> Settings {
         let until = Some(self.property).filter(|property| property.class() == Class::Early);
-        Settings { keep: Keep::All, until, max_events, ..Settings::default() }
+        let has_trail = self.trail.as_ref().is_some_and(|trail| !trail.is_empty()) && !self.is_stall();
+        let keep = if has_trail { Keep::All } else { Keep::Nothing };
+        Settings { keep, until, max_events, ..Settings::default() }
     }
 
     /// Runs a candidate.

@@ -1,21 +1,27 @@
 //! Shrinking: turns a failing run into the smallest plan that fails in the same way, without random events.
 //!
+//! It runs these passes in `rounds`, until they stop paying (`effort`):
+//!
 //! 1. Make up short plans, in the hope that one fails in the same way (`random_plans`).
-//! 2. If none does, write out every random event as an act (`scripted`), leave out acts in halves and smaller parts
-//!    (`ddmin`), and simplify the rest: fewer nodes and terms, shorter times, constant delays (`simplify`), less on disks
-//!    at the start (`initial_state`).
-//! 3. Try small random changes (`search`). While the plan stays long, repeat the steps above in another order.
-//! 4. Leave out each fault in turn, which proves that every remaining fault is needed (`needed_faults`).
+//! 2. While the plan is long, look for a seed that fails sooner (`reseed`). Write out its random events as acts
+//!    (`scripted`), leave out acts by kind and in halves (`stages`, `ddmin`), and simplify the rest (`simplify`,
+//!    `initial_state`).
+//! 3. Try small random changes (`search`).
+//!
+//! At checkpoints it leaves out each fault in turn, which proves that the remaining ones are needed (`needed_faults`).
 //!
 //! A candidate counts only if it violates the same property with the same kind of causal trail (`candidate`). All threads
 //! try candidates at the same time (`pool`); their number does not change the result.
 
 mod candidate;
 mod ddmin;
+mod effort;
 mod initial_state;
 mod needed_faults;
 mod pool;
 mod random_plans;
+mod reseed;
+mod rounds;
 mod scripted;
 mod search;
 mod simplify;
@@ -25,8 +31,10 @@ use crate::causes::trail::trail;
 use crate::jobs::batch::MakeRunner;
 pub use crate::shrink::candidate::faults;
 use crate::shrink::candidate::{Goal, Sighting, cost, is_fault, work};
+use crate::shrink::effort::{Effort, next_checkpoint};
+use crate::shrink::needed_faults::Proven;
 pub use crate::shrink::needed_faults::{needs, needs_with};
-use crate::shrink::pool::{Bounded, Pool, Terms};
+use crate::shrink::pool::{Bounded, Pool};
 use crate::shrink::scripted::time_of;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
@@ -34,6 +42,7 @@ use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_sim::plan::{Act, Plan};
 use whitewater_sim::run::Settings;
+use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
 
 const MS: Nanos = 1_000_000;
@@ -41,9 +50,6 @@ const MS: Nanos = 1_000_000;
 /// A delay is short if an election timeout is at least this many times as long. A short delay does not prevent an
 /// election (§5.6).
 const SHORT: Nanos = 10;
-
-/// If the best plan costs more than this, in steps, new plans are made up.
-const LONG: u64 = 90;
 
 /// A failing run that is to be made smaller.
 #[derive(Clone, Debug)]
@@ -59,7 +65,8 @@ pub struct Case {
 /// The limits of shrinking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct How {
-    /// The most work, in steps. It is work, too, to start a cluster, and to search for an order of its operations.
+    /// The most work, in steps, including that of starting clusters and of linearizability searches. Shrinking ends
+    /// sooner if it stops making progress. A larger budget never gives a costlier plan.
     pub budget: u64,
     /// The number of threads. It does not change the result.
     pub threads: usize,
@@ -87,7 +94,7 @@ pub struct Shrunk {
     pub to: Size,
     /// The positions in the timeline of the remaining faults, if each was proven to be needed. Otherwise empty.
     pub needs: Vec<usize>,
-    /// The work that was done, in steps.
+    /// The work of the search, in steps.
     pub spent: u64,
 }
 
@@ -106,7 +113,8 @@ pub fn shrink_with(
     keep: &mut dyn FnMut(&Plan),
 ) -> Option<Shrunk> {
     let mut pool = Pool::new(case.runner, exemptions, how.threads, abort);
-    let first = pool.run(&case.plan, &Settings { story: true, ..Goal::all_of(case.property) })?;
+    let first =
+        pool.run(&case.plan, &Settings { story: true, keep: Keep::All, ..Goal::all_of(case.property) })?;
     let finding = first.found_of(case.property)?;
     let goal = Goal { property: case.property, trail: Some(trail(&first.trace, finding)) };
     let seen = Sighting::of(finding, &first);
@@ -115,26 +123,33 @@ pub fn shrink_with(
     });
     let palette = random_plans::palette(first.story.as_deref());
     let from = Size { steps: seen.step, faults, nodes: case.plan.nodes };
-    let plan = Plan { measures: Vec::new(), free: false, ..case.plan.clone().without_expectations() };
-    let now = Candidate { plan, seen, cost: u64::MAX };
+    let plan = case.plan.clone().without_expectations();
+    let plan = Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan };
+    let now = Candidate { cost: cost(&plan, seen), plan, seen };
     let mut shrinker = Shrinker {
         pool,
         goal,
-        best: now.clone(),
+        original: now.plan.clone(),
+        drawn: now.clone(),
+        best: Candidate { cost: u64::MAX, ..now.clone() },
         now,
         spare: None,
-        told: None,
         descents: 0,
+        reseeds: 0,
         palette,
-        budget: how.budget,
+        effort: Effort::new(how.budget),
+        limit: u64::MAX,
+        proof_due: Some(next_checkpoint(0)),
+        result: None,
         keep,
     };
-    let needs = shrinker.shrink(&first);
-    let Shrinker { pool, best, .. } = shrinker;
+    shrinker.search();
+    let spent = shrinker.pool.spent;
+    let Proven { candidate: best, needs } = shrinker.finish();
     // While the plan still draws random faults, the faults in its timeline are not all faults.
     let faults = if best.plan.chaos.is_empty() { candidate::faults(&best.plan) } else { from.faults };
     let to = Size { steps: best.seen.step, faults, nodes: best.plan.nodes };
-    Some(Shrunk { from, to, needs, spent: pool.spent, plan: best.plan })
+    Some(Shrunk { from, to, needs, spent, plan: best.plan })
 }
 
 /// A plan that shows the failure.
@@ -143,6 +158,16 @@ struct Candidate {
     plan: Plan,
     seen: Sighting,
     cost: u64,
+}
+
+impl Candidate {
+    /// A failing plan without the acts after the failure.
+    fn new(mut plan: Plan, seen: Sighting) -> Self {
+        plan.timeline.retain(|act| time_of(act) <= seen.time || time_of(act) == Nanos::MAX);
+        // If the failure only shows at the end of the run, it must show at the new end, too.
+        plan.run_for = plan.run_for.min((seen.time / MS + 1) * MS);
+        Self { cost: cost(&plan, seen), plan, seen }
+    }
 }
 
 /// The state of the work.
@@ -155,17 +180,42 @@ struct Shrinker<'a> {
     best: Candidate,
     /// A candidate with fewer random parts than the best one, but a higher cost.
     spare: Option<Candidate>,
-    /// The recorded run with its events written out, before it was taken apart.
-    told: Option<Candidate>,
-    /// How many times it was taken apart.
+    /// The plan of the failing run.
+    original: Plan,
+    /// The shortest run that still draws its faults and requests from the scenario.
+    drawn: Candidate,
+    /// How many times such a run was taken apart.
     descents: u64,
+    /// The number of the next variation of the scenario.
+    reseeds: u64,
     /// The kinds of acts in the failing run. New acts are made from them.
     palette: Vec<Act>,
-    budget: u64,
+    effort: Effort,
+    /// The amount of work at which the current pass ends.
+    limit: u64,
+    /// The checkpoint at which the faults of the best plan are checked, unless that has been done.
+    proof_due: Option<u64>,
+    /// The cheapest plan of any checkpoint.
+    result: Option<Proven>,
     keep: &'a mut dyn FnMut(&Plan),
 }
 
+impl How {
+    /// Returns true if a search that did this much work was ended by the budget.
+    #[must_use]
+    pub fn is_exhausted_by(&self, spent: u64) -> bool {
+        spent >= Effort::new(self.budget).end()
+    }
+}
+
 impl Shrunk {
+    /// The size by which results are compared: steps and nodes, 12 for each fault, 2 for each other action, and
+    /// more for what is still random or on the disks at the start.
+    #[must_use]
+    pub fn cost(&self) -> u64 {
+        cost(&self.plan, Sighting { step: self.to.steps, time: self.plan.run_for, events: 0 })
+    }
+
     /// Returns true if each remaining fault was proven to be needed.
     #[must_use]
     pub fn needs_every_fault(&self) -> bool {
@@ -174,9 +224,21 @@ impl Shrunk {
 }
 
 impl Shrinker<'_> {
-    /// Returns true if the budget is spent or the work was aborted.
+    /// Returns true if the current pass has used its share, or shrinking is over.
     fn is_over(&self) -> bool {
-        self.pool.is_over(self.budget)
+        self.pool.is_over(self.end())
+    }
+
+    fn end(&self) -> u64 {
+        self.limit.min(self.effort.end())
+    }
+
+    /// Runs a pass that may do this much work.
+    fn within(&mut self, share: u64, pass: impl FnOnce(&mut Self)) {
+        let outer = self.limit;
+        self.limit = outer.min(self.pool.spent.saturating_add(share));
+        pass(self);
+        self.limit = outer;
     }
 
     /// Returns true if the failure only shows at the end of the run.
@@ -189,17 +251,6 @@ impl Shrinker<'_> {
         !self.goal.is_stall() || time * SHORT <= self.now.plan.timing.election_timeout_min
     }
 
-    /// The rest of the budget, in steps.
-    fn left(&self) -> u64 {
-        self.budget.saturating_sub(self.pool.spent)
-    }
-
-    /// The conditions that a candidate must meet.
-    fn terms(&self) -> Terms {
-        let max_events = self.now.seen.events * 5 / 4 + 300;
-        Terms { goal: self.goal.clone(), max_events }
-    }
-
     /// Takes the first candidate that shows the failure and costs less than `below`. Returns its position.
     fn take(&mut self, candidates: &mut dyn Iterator<Item = Plan>, below: u64) -> Option<usize> {
         self.take_below(&mut candidates.map(|plan| (plan, below)))
@@ -210,21 +261,17 @@ impl Shrinker<'_> {
         if self.is_over() {
             return None;
         }
-        let hit = self.pool.first(candidates, &self.terms(), self.budget)?;
-        self.adopt(hit.plan, hit.seen);
-        Some(hit.place)
-    }
-
-    /// Makes a failing plan the current candidate, and removes the acts after the failure.
-    fn adopt(&mut self, mut plan: Plan, seen: Sighting) {
-        plan.timeline.retain(|act| time_of(act) <= seen.time || time_of(act) == Nanos::MAX);
-        // If the failure only shows at the end of the run, it must show at the new end, too.
-        plan.run_for = plan.run_for.min((seen.time / MS + 1) * MS);
-        let cost = cost(&plan, seen);
-        self.now = Candidate { plan, seen, cost };
-        if cost < self.best.cost {
+        let hit = self.pool.first(candidates, &self.goal, self.now.seen, self.end())?;
+        self.now = Candidate::new(hit.plan, hit.seen);
+        if self.now.cost < self.best.cost {
+            if self.proof_due.is_some_and(|checkpoint| checkpoint <= hit.spent_before) {
+                self.checkpoint();
+            }
             self.best = self.now.clone();
+            self.proof_due = Some(next_checkpoint(hit.spent_before));
+            self.effort.improved(self.best.cost, hit.spent_before);
         }
+        Some(hit.place)
     }
 
     /// Runs the current plan and records its events as acts.

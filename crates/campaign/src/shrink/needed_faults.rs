@@ -1,9 +1,9 @@
 //! Proves that every remaining fault is needed: leaves out each one in turn and runs the plan to its end.
 
-use crate::shrink::candidate::is_fault;
-use crate::shrink::pool::{Terms, new_runner};
-use crate::shrink::{Case, Shrinker};
-use std::iter;
+use crate::shrink::candidate::{Goal, Observation, is_fault};
+use crate::shrink::pool::new_runner;
+use crate::shrink::simplify::usual_settings;
+use crate::shrink::{Candidate, Case, Shrinker};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::run::Settings;
@@ -11,9 +11,17 @@ use whitewater_sim::run::Settings;
 /// The largest number of events of such a run.
 const EVENTS: u64 = 300_000;
 
-/// The last attempts to leave out acts, and then the proof, may each simulate at least this many steps, even if the
-/// budget is spent.
-const PROOF: u64 = 200_000;
+/// The proof at a checkpoint may do this much work, plus one part in `PROOF_SHARE` of the work so far.
+const PROOF: u64 = 40_000;
+const PROOF_SHARE: u64 = 8;
+
+/// A plan whose faults were checked.
+#[derive(Clone, Debug)]
+pub(super) struct Proven {
+    pub candidate: Candidate,
+    /// The positions of its faults if each is needed, or nothing if the check did not finish.
+    pub needs: Vec<usize>,
+}
 
 /// Returns the positions in the timeline of the faults that are needed: the property is not violated without them. Runs
 /// the plan once for each fault.
@@ -47,59 +55,64 @@ fn faults(plan: &Plan) -> Vec<usize> {
 }
 
 impl Shrinker<'_> {
-    /// Leaves out every fault that is not needed, and accepts any way in which the property is violated. Returns the
-    /// positions of the remaining faults if each was proven to be needed, or an empty list if the budget was spent
-    /// or the work aborted before that.
-    pub(super) fn prove(&mut self, seed: u64) -> Vec<usize> {
-        let budget = self.budget.max(self.pool.spent + PROOF);
-        self.budget = budget;
-        self.now = self.best.clone();
-        self.make_usual(seed);
-        if self.now.cost <= self.best.cost {
-            self.best = self.now.clone();
+    /// Checks the faults of the best plan, and makes it the result if it is still the cheapest then. This does not
+    /// affect the search, which may therefore stop here or continue.
+    pub(super) fn checkpoint(&mut self) {
+        let Some(checkpoint) = self.proof_due.take().filter(|_| self.best.cost < u64::MAX) else { return };
+        let proven = self.without_spare_faults(self.best.clone(), PROOF + checkpoint / PROOF_SHARE);
+        if self.result.as_ref().is_none_or(|result| proven.candidate.cost < result.candidate.cost) {
+            (self.keep)(&proven.candidate.plan);
+            self.result = Some(proven);
         }
-        self.goal.trail = None;
-        loop {
-            self.budget = budget;
-            self.leave_out_the_idle();
-            self.budget = budget.max(self.pool.spent + PROOF);
-            let faults = faults(&self.best.plan);
-            let each = faults.iter().map(|&place| vec![place]);
-            if self.spare(iter::once(faults.clone()).chain(each).collect()) {
+    }
+
+    /// The result, with default settings where they make no difference.
+    pub(super) fn finish(mut self) -> Proven {
+        self.checkpoint();
+        let mut result = self.result.take().unwrap_or_else(|| Proven {
+            candidate: Candidate { plan: self.original.clone(), ..self.drawn.clone() },
+            needs: Vec::new(),
+        });
+        for plan in usual_settings(self.original.seed, self.goal.is_stall()) {
+            let Proven { candidate: before, needs } = &result;
+            let plan = plan(&before.plan);
+            if plan == before.plan || self.pool.is_over(u64::MAX) {
                 continue;
             }
-            if self.is_over() {
-                return Vec::new();
+            let seen = self.goal.look(self.pool.runner(), &plan, before.seen.events * 2 + 100).seen;
+            let candidate = seen.map(|seen| Candidate::new(plan, seen)).filter(|new| new.cost == before.cost);
+            let Some(candidate) = candidate else { continue };
+            let proven = self.without_spare_faults(candidate, if needs.is_empty() { 0 } else { PROOF });
+            if (proven.candidate.cost, &proven.needs) == (before.cost, needs) {
+                result = proven;
             }
+        }
+        result
+    }
+
+    /// Leaves out every fault that is not needed, even if the run gets longer, and accepts any way in which the
+    /// property is violated. Tries all faults together, each one, and each pair.
+    fn without_spare_faults(&mut self, mut candidate: Candidate, mut allowance: u64) -> Proven {
+        let goal = Goal { trail: None, ..self.goal.clone() };
+        'plans: loop {
+            let faults = faults(&candidate.plan);
+            let all = Some(faults.clone()).filter(|all| all.len() > 2);
+            let each = faults.iter().map(|&place| vec![place]);
             let pairs = (1..).zip(&faults).flat_map(|(next, a)| faults[next..].iter().map(|b| vec![*a, *b]));
-            if !self.spare(pairs.collect()) {
-                return faults;
+            for set in all.into_iter().chain(each).chain(pairs) {
+                if allowance == 0 || self.pool.is_over(u64::MAX) {
+                    let needs = if set.len() == 2 { faults.clone() } else { Vec::new() };
+                    return Proven { candidate, needs };
+                }
+                let plan = without(&candidate.plan, &set);
+                let Observation { seen, work } = goal.look(self.pool.runner(), &plan, EVENTS);
+                allowance = allowance.saturating_sub(work);
+                if let Some(seen) = seen {
+                    candidate = Candidate::new(plan, seen);
+                    continue 'plans;
+                }
             }
+            return Proven { candidate, needs: faults };
         }
-    }
-
-    /// Leaves out acts as long as that lowers the cost.
-    fn leave_out_the_idle(&mut self) {
-        loop {
-            let before = self.best.cost;
-            self.now = self.best.clone();
-            self.leave_out(1, false);
-            if self.best.cost >= before || self.is_over() {
-                break;
-            }
-        }
-    }
-
-    /// Leaves out the first of these sets of faults that is not needed, even if the run gets longer without it: a plan
-    /// must not contain a fault that it does not need. Returns true if there was such a set.
-    fn spare(&mut self, sets: Vec<Vec<usize>>) -> bool {
-        let plan = self.best.plan.clone();
-        let terms = Terms { goal: self.goal.clone(), max_events: EVENTS };
-        let sets = sets.into_iter().filter(|set| !set.is_empty());
-        let mut plans = sets.map(|set| (without(&plan, &set), u64::MAX));
-        let Some(hit) = self.pool.first(&mut plans, &terms, self.budget) else { return false };
-        self.adopt(hit.plan, hit.seen);
-        self.best = self.now.clone();
-        true
     }
 }

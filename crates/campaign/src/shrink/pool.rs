@@ -5,7 +5,9 @@
 //! count towards the budget.
 
 use crate::jobs::batch::MakeRunner;
-use crate::shrink::candidate::{Goal, Observation, Sighting, cost};
+use crate::shrink::candidate::{Goal, Observation, Sighting, cost, cost_without_steps};
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,14 +19,11 @@ use whitewater_sim::run::Runner;
 /// The largest number of candidates for each thread before all threads wait for each other.
 const BATCH: usize = 64;
 
-/// The conditions for a candidate.
-#[derive(Clone, Debug)]
-pub(super) struct Terms {
-    /// The failure that it must show.
-    pub goal: Goal,
-    /// The largest number of events of its run.
-    pub max_events: u64,
-}
+/// Waking a thread pays only if there are this many candidates for it.
+const MIN_SHARE: usize = 4;
+
+/// The events that a candidate may have in addition to its share of those of the current run.
+const SPARE_EVENTS: u64 = 40;
 
 /// A candidate that meets the conditions.
 #[derive(Clone, Debug)]
@@ -35,15 +34,56 @@ pub(super) struct Hit {
     pub plan: Plan,
     /// Where it shows the failure.
     pub seen: Sighting,
+    /// The work that was done before it was tried.
+    pub spent_before: u64,
 }
 
 /// A candidate, and the cost that it must stay below.
 pub(super) type Bounded = (Plan, u64);
 
+/// A candidate with its conditions.
+struct Attempt {
+    plan: Plan,
+    below: u64,
+    max_events: u64,
+    /// Identifies the plan and the goal.
+    key: u64,
+}
+
+impl Attempt {
+    /// Limits the run to the events that it can have if it is to win. `current` gives the events per step.
+    fn new((plan, below): Bounded, goal: &Goal, current: Sighting) -> Self {
+        let steps =
+            below.saturating_sub(cost_without_steps(&plan)).min(u64::from(current.step) * 5 / 4 + 150);
+        let max_events = steps * current.events / u64::from(current.step) * 9 / 8 + SPARE_EVENTS;
+        let mut hasher = DefaultHasher::new();
+        (&plan, goal.trail.is_some()).hash(&mut hasher);
+        Self { plan, below, max_events, key: hasher.finish() }
+    }
+
+    fn is_won_by(&self, seen: Sighting) -> bool {
+        cost(&self.plan, seen) < self.below
+    }
+}
+
+/// What is known of the candidates that lost, by their keys: their event limit, and where they showed the failure.
+#[derive(Default)]
+struct Losses(BTreeMap<u64, (u64, Option<Sighting>)>);
+
+impl Losses {
+    fn predict(&self, attempt: &Attempt) -> bool {
+        self.0.get(&attempt.key).is_some_and(|(max_events, seen)| match seen {
+            Some(seen) => !attempt.is_won_by(*seen),
+            None => *max_events >= attempt.max_events,
+        })
+    }
+}
+
 /// Candidates that are tried together.
 struct Batch {
-    plans: Vec<Bounded>,
-    terms: Terms,
+    /// Each with whether it has to be run.
+    attempts: Vec<(Attempt, bool)>,
+    goal: Goal,
     next: AtomicUsize,
     /// The lowest position so far that meets the conditions.
     first: AtomicUsize,
@@ -54,12 +94,12 @@ impl Batch {
     fn work(&self, runner: &mut dyn Runner) {
         loop {
             let place = self.next.fetch_add(1, Ordering::Relaxed);
-            if place >= self.plans.len() || place > self.first.load(Ordering::Relaxed) {
+            if place >= self.attempts.len() || place > self.first.load(Ordering::Relaxed) {
                 return;
             }
-            let (plan, below) = &self.plans[place];
-            let look = self.terms.goal.look(runner, plan, self.terms.max_events);
-            if look.seen.is_some_and(|seen| cost(plan, seen) < *below) {
+            let (attempt, true) = &self.attempts[place] else { continue };
+            let look = self.goal.look(runner, &attempt.plan, attempt.max_events);
+            if look.seen.is_some_and(|seen| attempt.is_won_by(seen)) {
                 self.first.fetch_min(place, Ordering::Relaxed);
             }
             self.looks.lock().unwrap_or_else(PoisonError::into_inner)[place] = Some(look);
@@ -80,6 +120,7 @@ pub(super) struct Pool<'a> {
     helpers: Vec<Helper>,
     /// Raised when no more candidates are to be tried.
     abort: &'a AtomicBool,
+    losses: Losses,
     /// The cost of all runs that count, in steps.
     pub spent: u64,
 }
@@ -93,7 +134,7 @@ impl<'a> Pool<'a> {
         abort: &'a AtomicBool,
     ) -> Self {
         let helpers = (1..threads.max(1)).map(|_| helper(make, exemptions.clone())).collect();
-        Self { runner: new_runner(make, exemptions), helpers, abort, spent: 0 }
+        Self { runner: new_runner(make, exemptions), helpers, abort, losses: Losses::default(), spent: 0 }
     }
 
     /// Returns true if the budget is spent or the work was aborted.
@@ -106,52 +147,67 @@ impl<'a> Pool<'a> {
         self.runner.as_mut()
     }
 
-    /// Returns the first candidate that meets the conditions. Returns `None` if there is none, or the budget is spent
-    /// or the work aborted first.
+    /// Returns the first candidate that shows the failure below its bound. Returns `None` if there is none, or the
+    /// budget is spent or the work aborted first. `current` is the run that the candidates compete with.
     pub(super) fn first(
         &mut self,
         candidates: &mut dyn Iterator<Item = Bounded>,
-        terms: &Terms,
+        goal: &Goal,
+        current: Sighting,
         budget: u64,
     ) -> Option<Hit> {
+        let mut attempts = candidates.map(|candidate| Attempt::new(candidate, goal, current));
         let (mut before, mut size) = (0, 1);
         while !self.is_over(budget) {
-            let plans: Vec<Bounded> = candidates.take(size * (1 + self.helpers.len())).collect();
-            if plans.is_empty() {
+            // Most passes succeed at once or not for a long time, so the first candidates are tried alone.
+            let count = if self.helpers.is_empty() { 1 } else { size };
+            let batch: Vec<Attempt> = attempts.by_ref().take(count).collect();
+            if batch.is_empty() {
                 return None;
             }
-            let tried = plans.len();
-            if let Some(hit) = self.try_all(plans, terms, budget) {
+            let tried = batch.len();
+            if let Some(hit) = self.try_all(batch, goal, budget) {
                 return Some(Hit { place: before + hit.place, ..hit });
             }
             before += tried;
-            size = (size * 2).min(BATCH);
+            size = (before / 2).clamp(1, BATCH * (1 + self.helpers.len()));
         }
         None
     }
 
-    fn try_all(&mut self, plans: Vec<Bounded>, terms: &Terms, budget: u64) -> Option<Hit> {
-        let looks = Mutex::new(vec![None; plans.len()]);
+    fn try_all(&mut self, attempts: Vec<Attempt>, goal: &Goal, budget: u64) -> Option<Hit> {
+        let with_need = |attempt| {
+            let is_new = !self.losses.predict(&attempt);
+            (attempt, is_new)
+        };
+        let attempts: Vec<_> = attempts.into_iter().map(with_need).collect();
+        let helpers = &self.helpers[..self.helpers.len().min(attempts.len() / MIN_SHARE)];
+        let looks = Mutex::new(vec![None; attempts.len()]);
         let (next, first) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
-        let batch = Arc::new(Batch { plans, terms: terms.clone(), next, first, looks });
-        for helper in &self.helpers {
+        let batch = Arc::new(Batch { attempts, goal: goal.clone(), next, first, looks });
+        for helper in helpers {
             helper.jobs.send(Arc::clone(&batch)).expect("a helper waits for jobs as long as the pool lives");
         }
         batch.work(self.runner.as_mut());
-        for helper in &self.helpers {
+        for helper in helpers {
             helper.done.recv().expect("a helper panics only over a mistake of this program");
         }
         let looks = std::mem::take(&mut *batch.looks.lock().unwrap_or_else(PoisonError::into_inner));
-        let first = batch.first.load(Ordering::Relaxed);
-        for (place, look) in looks.into_iter().enumerate().take(first.saturating_add(1)) {
-            if self.spent >= budget {
+        for (place, ((attempt, _), look)) in batch.attempts.iter().zip(looks).enumerate() {
+            let spent_before = self.spent;
+            if spent_before >= budget {
                 return None;
             }
-            let Observation { seen, work } = look?;
+            // A single thread would also know the losses earlier in this batch.
+            let Some(Observation { seen, work }) = look.filter(|_| !self.losses.predict(attempt)) else {
+                self.spent += 1;
+                continue;
+            };
             self.spent += work;
-            if place == first {
-                return Some(Hit { place, plan: batch.plans[place].0.clone(), seen: seen? });
+            if let Some(seen) = seen.filter(|seen| attempt.is_won_by(*seen)) {
+                return Some(Hit { place, plan: attempt.plan.clone(), seen, spent_before });
             }
+            self.losses.0.insert(attempt.key, (attempt.max_events, seen));
         }
         None
     }

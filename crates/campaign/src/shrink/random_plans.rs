@@ -3,8 +3,7 @@
 //! A failure often needs much less than the run in which it was found, and a run of a small cluster is cheap. So this
 //! comes first, before the recorded run is taken apart, and again whenever the best plan is still long.
 
-use crate::shrink::LONG;
-use crate::shrink::candidate::{Sighting, luck};
+use crate::shrink::candidate::Sighting;
 use crate::shrink::scripted::{calm, quiet, time_of};
 use crate::shrink::search::{Dice, fresh, near, one_node};
 use crate::shrink::simplify::without_nodes;
@@ -28,9 +27,6 @@ const HITS: u32 = 4;
 
 /// The assumed number of steps of a new plan.
 const STEPS: u32 = 200;
-
-/// The first round may use this fraction (one in `SHARE`) of the budget. Each later round may use less.
-const SHARE: u64 = 6;
 
 /// The acts that new plans are made of: one for each kind of act in the failing run.
 pub(super) fn palette(story: Option<&Story>) -> Vec<Act> {
@@ -60,39 +56,22 @@ fn kind_of(act: &Act) -> Option<Kind> {
 }
 
 impl Shrinker<'_> {
-    /// Makes up new plans before the recorded run is taken apart. Returns true if a short plan shows the failure.
-    pub(super) fn jump(&mut self) -> bool {
-        let before = self.now.clone();
-        let plan = before.plan.clone();
-        self.invent(&plan, 0);
-        self.now = before;
-        self.best.cost <= LONG
-    }
-
-    /// Makes up new plans while the best one is long or still has random parts.
-    pub(super) fn invent_again(&mut self, round: u64) {
+    /// Makes up short plans, and makes those smaller that show the failure. Such a plan ends before the cluster is
+    /// made to settle, so it cannot show a stall.
+    pub(super) fn invent(&mut self, round: u64, share: u64) {
         if self.goal.is_stall() {
             return;
         }
-        if self.best.cost > LONG || luck(&self.best.plan) > 0 {
-            if self.best.cost > FAR {
-                self.goal.trail = None;
-            }
-            let plan = self.best.plan.clone();
-            self.invent(&plan, round + 1);
+        if round > 1 && self.best.cost > FAR {
+            self.goal.trail = None;
         }
-    }
-
-    /// Makes up short plans, and makes those smaller that show the failure.
-    fn invent(&mut self, plan: &Plan, round: u64) {
-        let worlds = worlds(plan);
+        let plan = if round.is_multiple_of(2) { &self.original } else { &self.best.plan }.clone();
+        let worlds = worlds(&plan);
         let picks = self.picks(&worlds);
         let palette = self.palette.clone();
         let key = Key::new(plan.seed, Purpose::Scenario, (2 + round) << 32);
-        let share = self.left() / SHARE / (1 + round);
-        let budget = std::mem::replace(&mut self.budget, self.pool.spent + share);
-        let (mut next, mut hits) = (0, 0);
-        while hits < HITS && !self.is_over() {
+        let (mut next, end) = (0, self.pool.spent + share);
+        for _ in 0..HITS {
             self.now = in_world(&worlds[0]);
             let below = self.best.cost.saturating_add(IDLE);
             let mut stories = (next..).map(|n| {
@@ -100,12 +79,14 @@ impl Shrinker<'_> {
                 let mut dice = Dice::new(key.subkey(n));
                 (invented(&worlds[world], &picks[world], &palette, &mut dice), below)
             });
-            let Some(place) = self.take_below(&mut stories) else { break };
+            let mut hit = None;
+            self.within(end.saturating_sub(self.pool.spent), |shrinker| {
+                hit = shrinker.take_below(&mut stories)
+            });
+            let Some(place) = hit else { break };
             self.refine();
             next += place as u64 + 1;
-            hits += 1;
         }
-        self.budget = budget;
     }
 
     /// The messages that can occur in each cluster.

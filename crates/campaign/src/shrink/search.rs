@@ -4,10 +4,11 @@
 //! more expensive plan may replace it too, because a cheaper one may be close to it. Every random draw has a key, so
 //! the search is the same every time.
 
-use crate::shrink::LONG;
-use crate::shrink::candidate::luck;
+use crate::shrink::candidate::{RUN, luck};
 use crate::shrink::scripted::{calm, time_of};
+use crate::shrink::simplify::without_nodes;
 use crate::shrink::{Candidate, MS, Shrinker};
+use std::ops::Range;
 use whitewater_check::types::Nanos;
 use whitewater_sim::chance::{Key, Purpose, between};
 use whitewater_sim::plan::{
@@ -15,78 +16,60 @@ use whitewater_sim::plan::{
     TimelineAct,
 };
 
-/// The number of changes before the search returns to the best plan.
+/// The largest number of changes before the search returns to the best plan.
 const LENGTH: u64 = 6_000;
 
 /// How much more than the current plan a change may cost at first, in steps. Half of the changes may not cost more, a
 /// quarter may cost half of this more, an eighth may cost all of this more, and so on.
-const WARMTH: u64 = 14;
-
-/// The search ends after this many rounds in a row without a better plan.
-const RETURNS: u32 = 6;
+const WARMTH: u64 = 24;
 
 /// The number of changes before the list of messages is made again.
 const FRESH: usize = 400;
 
-/// To take the recorded run apart once more, this fraction (one in `DESCENT`) of the budget may be used.
-const DESCENT: u64 = 8;
-
 impl Shrinker<'_> {
-    /// Searches until the budget is spent or several rounds bring nothing.
-    pub(super) fn search(&mut self) {
-        let (mut first, mut vain) = (0, 0);
-        while !self.is_over() && vain < RETURNS {
-            let best = self.best.cost;
-            self.invent_again(first / LENGTH);
-            if self.best.cost > LONG {
-                self.take_apart(DESCENT);
-            }
-            let spare = self.spare.take().filter(|spare| luck(&spare.plan) < luck(&self.best.plan));
-            let is_spare = spare.is_some() && (first / LENGTH).is_multiple_of(2);
-            self.now = spare.clone().filter(|_| is_spare).unwrap_or_else(|| self.best.clone());
-            self.anneal(first);
-            first += LENGTH;
-            if is_spare {
-                self.refine_plainly();
-                self.spare = Some(self.now.clone());
-            } else {
-                self.spare = spare;
-            }
-            if self.best.cost < best {
-                vain = 0;
-                self.now = self.best.clone();
-                self.refine();
-            } else {
-                vain += 1;
-            }
+    /// Anneals the best plan or, in every other round, one with fewer random parts.
+    pub(super) fn improve(&mut self, round: u64, share: u64) {
+        let best = self.best.cost;
+        let spare = self.spare.take().filter(|spare| luck(&spare.plan) < luck(&self.best.plan));
+        let is_spare = spare.is_some() && round.is_multiple_of(2);
+        self.now = spare.clone().filter(|_| is_spare).unwrap_or_else(|| self.best.clone());
+        let length = (share / (u64::from(self.now.seen.step) + RUN)).min(LENGTH);
+        self.anneal(round * LENGTH..round * LENGTH + length);
+        if is_spare {
+            self.refine_plainly();
+            self.spare = Some(self.now.clone());
+        } else {
+            self.spare = spare;
         }
-        self.now = self.best.clone();
+        if self.best.cost < best {
+            self.now = self.best.clone();
+            self.refine();
+        }
     }
 
-    /// Changes the current plan many times. The cost may rise a little at first, and less and less later.
-    fn anneal(&mut self, first: u64) {
-        let mut n = 0;
-        while n < LENGTH && !self.is_over() {
+    /// Tries the changes with these numbers. The cost may rise a little at first, and less and less later.
+    fn anneal(&mut self, all: Range<u64>) {
+        let mut n = all.start;
+        while n < all.end && !self.is_over() {
             let picks = self.messages();
-            let until = n + FRESH as u64;
+            let until = (n + FRESH as u64).min(all.end);
             while n < until && !self.is_over() {
-                let tries = (until - n) as usize;
-                n += self.change(first + n, first, tries, &picks).unwrap_or(tries as u64);
+                n += self.change(n..until, &all, &picks).unwrap_or(until - n);
             }
         }
     }
 
-    /// Tries `tries` changes, from number `n` on. Returns how many were tried, up to the one that was taken.
-    fn change(&mut self, n: u64, first: u64, tries: usize, picks: &[MessagePick]) -> Option<u64> {
+    /// Tries the changes with these numbers. Returns how many were tried, up to the one that was taken.
+    fn change(&mut self, numbers: Range<u64>, all: &Range<u64>, picks: &[MessagePick]) -> Option<u64> {
         let Candidate { plan, cost, .. } = self.now.clone();
         let palette = self.palette.clone();
         // The changed plan may take longer to show the violation, unless the violation only shows at the end of the
         // run.
         let run_for = if self.is_seen_at_end() { plan.run_for } else { plan.run_for * 2 + 20 * MS };
         let key = Key::new(plan.seed, Purpose::Scenario, 1 << 32);
-        let mut changes = (n..).take(tries).map(|n| {
+        let mut changes = numbers.map(|n| {
             let mut dice = Dice::new(key.subkey(n));
-            let warmth = WARMTH * (first + LENGTH).saturating_sub(n) / LENGTH;
+            let warmth = WARMTH * (all.end - n) / (all.end - all.start);
             let worse = warmth * u64::from(dice.draw().trailing_zeros()) / 2;
             let plan = changed(&plan, picks, &palette, &mut dice);
             (Plan { run_for, ..plan }, cost.saturating_add(worse))
@@ -144,6 +127,13 @@ fn changed(plan: &Plan, picks: &[MessagePick], palette: &[Act], dice: &mut Dice)
         plan = calm(&plan, latency, sync, dice.of(&[CrashLeaves::Nothing, CrashLeaves::All]));
     } else if luck(&plan) > 0 && dice.below(3) == 0 {
         plan.seed = dice.draw();
+    } else if luck(&plan) == 0 && !plan.settles && dice.below(8) == 0 {
+        // Other delays change which messages and syncs complete before the violation.
+        let (latency, sync) = (dice.of(&[2, 10, 10, 30]) * MS / 10, dice.of(&[1, 1, 10, 30, 100]) * MS / 10);
+        plan = calm(&plan, latency, sync, plan.disk.crash_leaves);
+    }
+    if plan.nodes > 1 && plan.chaos.is_empty() && dice.below(12) == 0 {
+        plan = without_nodes(&plan, 1 << dice.below(usize::from(plan.nodes)));
     }
     plan.timeline.sort_by_key(time_of);
     plan
@@ -164,10 +154,7 @@ fn change_once(plan: &mut Plan, picks: &[MessagePick], palette: &[Act], dice: &m
             let time = near(plan, dice);
             plan.timeline[place].due = Due::At(time);
         }
-        4 => {
-            let target = one_node(plan, dice);
-            plan.timeline[place].act = plan.timeline[place].act.aimed_at(target);
-        }
+        4 => plan.timeline[place].act = varied(&plan.timeline[place].act, plan, dice),
         5 => {
             let act = &mut plan.timeline[place];
             let lasts = [1, 2, 3, 5, 10, 20, 50].map(|ms| ms * MS);
@@ -204,6 +191,20 @@ pub(super) fn near(plan: &Plan, dice: &mut Dice) -> Nanos {
 
 pub(super) fn one_node(plan: &Plan, dice: &mut Dice) -> Target {
     Target::Nodes(1 << dice.below(usize::from(plan.nodes)))
+}
+
+/// A similar act: on another node, or on an earlier message of the same link.
+fn varied(act: &Act, plan: &Plan, dice: &mut Dice) -> Act {
+    if let Act::Intercept(pick, how) = act {
+        let term = pick.term.filter(|_| dice.below(2) == 0).map(|term| between(dice.draw(), 1, term.max(1)));
+        let nth = pick.nth.map(|nth| between(dice.draw(), 1, u64::from(nth) + 1) as u32);
+        return Act::Intercept(MessagePick { term, nth, ..*pick }, *how);
+    }
+    let other = one_node(plan, dice);
+    match act.target().filter(|_| matches!(act, Act::Administer(..)) && dice.below(2) == 0) {
+        Some(same) => again(act, same, plan, dice),
+        None => act.aimed_at(other),
+    }
 }
 
 /// The same kind of act with another target.

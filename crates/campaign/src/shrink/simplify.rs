@@ -1,7 +1,7 @@
 //! Simplifies a plan: fewer nodes, single targets, shorter and rounder times, and default values for everything else.
 
 use crate::shrink::candidate::luck;
-use crate::shrink::scripted::{smooth, time_of};
+use crate::shrink::scripted::{calm, smooth, time_of};
 use crate::shrink::{MS, Shrinker};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -176,28 +176,21 @@ impl Shrinker<'_> {
             self.take(&mut ways, self.now.cost.saturating_add(1));
         }
     }
+}
 
-    /// Sets the default timeouts and other default values again, where that does not change the failure.
-    pub(super) fn make_usual(&mut self, seed: u64) {
-        let plan = self.now.plan.clone();
-        self.take(&mut [Plan { seed, ..plan }].into_iter(), self.now.cost.saturating_add(1));
-        // In a stall, unusual timeouts may be the only fault.
-        if !self.goal.is_stall() {
-            self.usual_timing();
-        }
-        let mut plan = self.now.plan.clone();
-        plan.disk.sync = Distribution::constant(MS / 10);
-        plan.network = smooth(&plan.network, MS);
-        self.take(&mut [plan].into_iter(), self.now.cost.saturating_add(1));
-    }
-
-    fn usual_timing(&mut self) {
-        let plan = self.now.plan.clone();
-        let quick = Timing { heartbeat: plan.timing.heartbeat, ..USUAL };
-        let ways = [USUAL, quick, Timing { heartbeat: USUAL.heartbeat, ..plan.timing }];
-        let mut ways = ways.into_iter().map(|timing| Plan { timing, ..plan.clone() });
-        self.take(&mut ways, self.now.cost.saturating_add(1));
-    }
+/// Changes that restore the original seed and the default timeouts and delays, in the order in which to try them.
+pub(super) fn usual_settings(seed: u64, is_stall: bool) -> [Box<dyn Fn(&Plan) -> Plan>; 4] {
+    // In a stall, unusual timeouts may be the only fault.
+    let timed = move |plan: &Plan, timing| Plan {
+        timing: if is_stall { plan.timing } else { timing },
+        ..plan.clone()
+    };
+    [
+        Box::new(move |plan| Plan { seed, ..plan.clone() }),
+        Box::new(move |plan| timed(plan, Timing { heartbeat: plan.timing.heartbeat, ..USUAL })),
+        Box::new(move |plan| timed(plan, Timing { heartbeat: USUAL.heartbeat, ..plan.timing })),
+        Box::new(|plan| calm(plan, MS, MS / 10, plan.disk.crash_leaves)),
+    ]
 }
 
 /// The plan with another act at this position, sorted by time.

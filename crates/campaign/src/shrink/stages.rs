@@ -8,12 +8,12 @@ use crate::shrink::scripted::{
 };
 use crate::shrink::search::Dice;
 use crate::shrink::{Candidate, MS};
+use std::mem::discriminant;
 use std::ops::Range;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::chance::{Key, Purpose};
 use whitewater_sim::plan::{CrashLeaves, Plan};
 use whitewater_sim::story::Story;
-use whitewater_sim::verdict::Verdict;
 
 /// At first, acts are only left out in chunks of at least this many.
 const COARSE: usize = 16;
@@ -31,49 +31,50 @@ const LEAVES: [CrashLeaves; 3] = [CrashLeaves::Nothing, CrashLeaves::All, CrashL
 const PARTS: usize = 32;
 
 impl Shrinker<'_> {
-    /// Runs all stages. Returns the positions of the faults that were proven to be needed.
-    pub(super) fn shrink(&mut self, first: &Verdict) -> Vec<usize> {
-        let seed = self.now.plan.seed;
-        let Some(story) = first.story.as_deref() else { return Vec::new() };
-        // A made-up plan ends before the cluster is made to settle, so it cannot show a stall.
-        if self.goal.is_stall() || !self.jump() {
-            self.descend(story);
-        }
-        (self.keep)(&self.best.plan);
-        self.search();
-        (self.keep)(&self.best.plan);
-        self.prove(seed)
-    }
-
-    /// Writes out the events of the recorded run and takes it apart. Half of the budget is left for the search.
-    fn descend(&mut self, story: &Story) {
-        self.write_out(story);
-        self.told = Some(self.now.clone());
-        self.take_apart(2);
-    }
-
-    /// Takes the recorded run apart, each time in another order. Uses at most the fraction 1/`share` of the budget.
-    /// Does nothing if a short plan was made up instead.
-    pub(super) fn take_apart(&mut self, share: u64) {
-        let Some(told) = self.told.clone() else { return };
-        self.now = told;
+    /// Writes out the events of the drawn run and takes it apart, each time in another order.
+    pub(super) fn take_apart(&mut self) {
+        self.now = self.drawn.clone();
+        let Some(story) = self.story().and_then(|run| run.story) else { return };
+        self.write_out(&story);
         self.descents += 1;
-        let budget = self.budget;
-        self.budget = self.pool.spent + self.left() / share;
         self.begin_younger();
         self.begin_later();
         if self.goal.is_stall() {
             self.nothing_comes();
             self.end_sooner();
         }
+        self.leave_out_kinds();
         self.leave_out(COARSE, true);
         self.beat_less();
         self.hasten();
-        (self.keep)(&self.best.plan);
         self.leave_out(1, true);
         self.calm_down();
         self.refine();
-        self.budget = budget;
+    }
+
+    /// Leaves out all acts of a kind, or all but the last few. Neighbouring acts are of many kinds, so chunks of
+    /// the timeline usually contain something that is needed.
+    fn leave_out_kinds(&mut self) {
+        let mut kinds = Vec::new();
+        for kind in self.now.plan.timeline.iter().map(|act| discriminant(&act.act)) {
+            if !kinds.contains(&kind) {
+                kinds.push(kind);
+            }
+        }
+        for kind in kinds {
+            let plan = self.now.plan.clone();
+            let count = plan.timeline.iter().filter(|act| discriminant(&act.act) == kind).count();
+            let mut ways = [0, 2, 8, 32, 128].into_iter().filter(|kept| kept * 2 < count).map(|kept| {
+                let (mut plan, mut gone) = (plan.clone(), count - kept);
+                plan.timeline.retain(|act| {
+                    let goes = gone > 0 && discriminant(&act.act) == kind;
+                    gone -= usize::from(goes);
+                    !goes
+                });
+                plan
+            });
+            self.take(&mut ways, self.now.cost);
+        }
     }
 
     /// Writes out faults, timeouts and requests as acts, as many as possible.
@@ -232,7 +233,7 @@ impl Shrinker<'_> {
     /// lower at the end.
     pub(super) fn leave_out(&mut self, smallest: usize, freely: bool) -> bool {
         let cost = self.now.cost;
-        let mut timeline = self.now.plan.timeline.clone();
+        let timeline = self.now.plan.timeline.clone();
         let length = timeline.len();
         let order = self.order(length);
         let mut try_in_order = |kept: &[usize], ranges: &[Range<usize>]| {
@@ -250,7 +251,6 @@ impl Shrinker<'_> {
             self.take(&mut candidates, below)
         };
         ddmin(length, smallest, &mut try_in_order);
-        timeline.clear();
         self.now.cost < cost
     }
 }

@@ -99,7 +99,7 @@ fn disks_hold_nothing_at_the_start_that_the_failure_does_not_need() {
 fn neither_one_fault_nor_two_nor_all_can_be_left_out_of_what_is_proven() {
     let property = Property::LogMatching;
     let case = Case { plan: failing("keeps-conflicting-entries", property), property, runner };
-    let how = How { budget: 20_000, threads: 2 };
+    let how = How { budget: 25_000, threads: 2 };
     let shrunk = shrink(&case, &how, &AtomicBool::new(false), &mut |_| ()).expect("the run fails");
     assert!(shrunk.needs_every_fault() && shrunk.needs.len() > 2, "{:?}", shrunk.needs);
     let is_spare = |places: &[usize]| {
@@ -177,6 +177,38 @@ fn threads_have_no_say_in_it() {
     let all = [1, 4].map(|threads| shrunk(plan.clone(), property, threads));
     assert_eq!(all[0].plan, all[1].plan);
     assert_eq!((all[0].spent, &all[0].needs), (all[1].spent, &all[1].needs));
+}
+
+#[test]
+fn a_larger_budget_is_never_worse() {
+    for (bug, property) in [BUGS[0], ("truncates-matching", Property::AcknowledgedMeansKept)] {
+        let case = Case { plan: failing(bug, property), property, runner };
+        let cost =
+            |budget| shrink(&case, &How { budget, threads: 1 }, &false.into(), &mut |_| ()).unwrap().cost();
+        let costs = [0, 16_000, 25_000, 40_000, 60_000, 120_000, 300_000].map(cost);
+        assert!(costs.is_sorted_by(|a, b| a >= b) && costs[6] < costs[0], "{bug}: {costs:?}");
+    }
+}
+
+#[test]
+fn a_short_result_leaves_most_of_the_budget() {
+    let property = Property::Linearizability;
+    let shrunk = shrunk(failing("answers-before-commit", property), property, 1);
+    assert!(shrunk.to.steps <= 6 && shrunk.spent < BUDGET / 10, "{:?} {}", shrunk.to, shrunk.spent);
+}
+
+#[test]
+fn an_abort_keeps_the_best_plan_so_far() {
+    let (bug, property) = BUGS[0];
+    let case = Case { plan: failing(bug, property), property, runner };
+    let (abort, mut kept) = (AtomicBool::new(false), Vec::new());
+    let mut keep = |plan: &Plan| {
+        kept.push(plan.clone());
+        abort.store(true, std::sync::atomic::Ordering::Relaxed);
+    };
+    let shrunk = shrink(&case, &How { budget: BUDGET, threads: 1 }, &abort, &mut keep).unwrap();
+    assert!(kept.iter().all(|plan| violates(plan, property)) && kept.last() == Some(&shrunk.plan));
+    assert!(shrunk.spent < BUDGET / 10 && shrunk.to.steps <= shrunk.from.steps, "{shrunk:?}");
 }
 
 #[test]
