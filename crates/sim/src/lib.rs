@@ -28,6 +28,7 @@ mod clients;
 pub mod contract_types;
 mod environment;
 pub mod explore;
+pub mod interleave;
 mod net;
 mod node;
 mod queue;

@@ -3,6 +3,7 @@
 use crate::environment::flight::MOST_IN_FLIGHT;
 use crate::environment::{Environment, MOST_ENTRIES};
 use crate::explore::{Bounds, Exploration, Explorer, Grain};
+use crate::interleave::Interleaver;
 use crate::net::payloads::Payloads;
 use crate::plan::Plan;
 use crate::record::admin_requests::Orders;
@@ -191,6 +192,11 @@ pub trait Runner {
     fn show(&mut self, pulse: Arc<Pulse>) {
         drop(pulse);
     }
+
+    /// See [`System::interleaver`].
+    fn interleaver(&self) -> Option<&'static dyn Interleaver> {
+        None
+    }
 }
 
 /// The [`Runner`] for system `S`. Simulates one run at a time and reuses allocations between runs.
@@ -274,6 +280,10 @@ impl<S: System> Runner for Simulation<S> {
 
     fn show(&mut self, pulse: Arc<Pulse>) {
         self.pulse = Some(pulse);
+    }
+
+    fn interleaver(&self) -> Option<&'static dyn Interleaver> {
+        S::interleaver()
     }
 }
 

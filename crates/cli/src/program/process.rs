@@ -125,8 +125,8 @@ impl Process {
         })
     }
 
-    /// Writes an event and reads one line into `response`.
-    fn exchange(&mut self, mut event: &[u8]) -> Result<(), Failure> {
+    /// Writes events and reads as many `lines` into `response`.
+    fn exchange(&mut self, mut events: &[u8], mut lines: usize) -> Result<(), Failure> {
         let began = Instant::now();
         let timeout = self.timeouts.map(if self.has_started {
             Timeouts::program_step
@@ -136,9 +136,9 @@ impl Process {
         let mut has_failed = false;
         self.response.clear();
         loop {
-            match self.transfer(&mut event) {
+            match self.transfer(&mut events, &mut lines) {
                 Ok(()) if self.response.len() > MAX_RESPONSE_MIB << 20 => return Err(Failure::TooLong),
-                Ok(()) if self.response.ends_with(b"\n") => return Ok(()),
+                Ok(()) if lines == 0 => return Ok(()),
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 // One more read collects what it wrote before it failed. A launcher that exits with 0 may
@@ -147,7 +147,7 @@ impl Process {
                     has_failed = self.group.status().is_some_and(|status| !status.success());
                 }
                 // The last response before an exit needs no newline.
-                Err(_) if self.response.ends_with(b"}") => return Ok(()),
+                Err(_) if lines == 1 && self.response.ends_with(b"}") => return Ok(()),
                 Err(_) => return Err(Failure::Exited),
             }
             if let Some(timeout) = timeout.filter(|timeout| began.elapsed() >= *timeout) {
@@ -156,12 +156,22 @@ impl Process {
         }
     }
 
-    /// Writes more of the event and, once all of it is written, reads more of the response.
-    fn transfer(&mut self, event: &mut &[u8]) -> io::Result<()> {
-        while !event.is_empty() {
-            *event = &event[self.input.as_mut().ok_or(ErrorKind::BrokenPipe)?.send(event)?..];
+    /// Writes more of the events and, once all are written, reads more of the responses.
+    fn transfer(&mut self, events: &mut &[u8], lines: &mut usize) -> io::Result<()> {
+        while !events.is_empty() {
+            match self.input.as_mut().ok_or(ErrorKind::BrokenPipe)?.send(events) {
+                Ok(length) => *events = &events[length..],
+                // The program may be unable to read more until its earlier responses are read.
+                Err(error) if error.kind() == ErrorKind::WouldBlock && *lines > 1 => break,
+                Err(error) => return Err(error),
+            }
         }
-        let length = self.output.fill_buf()?.read_until(b'\n', &mut self.response)?;
+        let mut available = self.output.fill_buf()?;
+        let before = available.len();
+        while *lines > 0 && available.read_until(b'\n', &mut self.response)? > 0 {
+            *lines -= usize::from(self.response.ends_with(b"\n"));
+        }
+        let length = before - available.len();
         self.output.consume(length);
         if length == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
     }
@@ -205,12 +215,16 @@ impl Process {
 
 impl Peer for Process {
     fn ask(&mut self, line: &[u8], answer: &mut String) -> Result<(), String> {
-        self.exchange(line).map_err(|failure| self.abort(&failure))?;
+        self.ask_all(line, 1, answer)
+    }
+
+    fn ask_all(&mut self, lines: &[u8], count: usize, answers: &mut String) -> Result<(), String> {
+        self.exchange(lines, count).map_err(|failure| self.abort(&failure))?;
         self.has_started = true;
         if std::mem::take(&mut self.shows_startup) {
             self.log().lines().for_each(say);
         }
-        answer.push_str(str::from_utf8(&self.response).map_err(|error| {
+        answers.push_str(str::from_utf8(&self.response).map_err(|error| {
             format!("invalid response at byte {}; encode it as UTF-8", error.valid_up_to() + 1)
         })?);
         Ok(())

@@ -102,6 +102,11 @@ pub trait System: Sized {
     fn election_timer(&self) -> ElectionTimer {
         ElectionTimer::Simulated
     }
+
+    /// For a system outside this process: a way to wait for it in several runs at once. Campaigns use it.
+    fn interleaver() -> Option<&'static dyn crate::interleave::Interleaver> {
+        None
+    }
 }
 
 /// How a system times its elections.

@@ -294,6 +294,11 @@ static inline void ww_read_field(struct ww *ww, struct ww_event *event, const ch
 {
     if (strcmp(name, "node") == 0) {
         event->node = (int)ww_number(ww);
+    } else if (strcmp(name, "slot") == 0) {
+        event->slot = (int)ww_number(ww);
+    } else if (strcmp(name, "more") == 0) {
+        ww->has_more = *ww->at == 't';
+        ww->at += strcspn(ww->at, ",}");
     } else if (strcmp(name, "now") == 0) {
         event->now = ww_number(ww);
     } else if (strcmp(name, "from") == 0 || strcmp(name, "peer") == 0 || strcmp(name, "to") == 0) {
@@ -359,6 +364,7 @@ static inline void ww_write_hello(struct ww *ww)
     if (ww->election_timer != NULL) printf(",\"election_timer\":\"%s\"", ww->election_timer);
     if (ww->index_offset != 0) printf(",\"index_offset\":%" PRIu32, ww->index_offset);
     if (ww->skips_no_ops) printf(",\"skips_no_ops\":true");
+    if (ww->slots > 1) printf(",\"slots\":%d", ww->slots);
     printf("%s%s}\n", ww->transfer ? ",\"transfer\":true" : "", ww->leases ? ",\"leases\":true" : "");
 }
 
@@ -393,7 +399,8 @@ static inline const struct ww_event *ww_next(struct ww *ww)
     const char *name;
 
     if (event->kind != 0) ww_write_answer(ww);
-    fflush(stdout);
+    if (!ww->has_more) fflush(stdout);
+    ww->has_more = 0;
     if (!ww_read_line(ww)) return NULL;
     ww_expect(ww, '{');
     name = ww_name(ww);

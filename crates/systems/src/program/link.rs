@@ -29,6 +29,16 @@ pub trait Peer {
     /// If the process does not respond. The message gives the cause.
     fn ask(&mut self, line: &[u8], answer: &mut String) -> Result<(), String>;
 
+    /// Sends `count` lines and reads as many responses.
+    ///
+    /// # Errors
+    ///
+    /// If the process does not respond to all of them. The default always fails.
+    fn ask_all(&mut self, lines: &[u8], count: usize, answers: &mut String) -> Result<(), String> {
+        let _ = (lines, count, answers);
+        Err("this process takes one event at a time".to_owned())
+    }
+
     /// Returns any extra line printed since the last response.
     fn unasked(&mut self) -> Option<String>;
 
@@ -68,7 +78,7 @@ pub fn declared_options() -> &'static [String] {
 }
 
 thread_local! {
-    static LINK: RefCell<Option<Link>> = const { RefCell::new(None) };
+    static LINK: RefCell<Option<Box<Link>>> = const { RefCell::new(None) };
     static PAUSE: Cell<bool> = const { Cell::new(false) };
     static CLUSTER_SIZE: Cell<u8> = const { Cell::new(0) };
 }
@@ -92,6 +102,8 @@ pub(super) struct Link {
     events: Option<u32>,
     /// The states that were captured in this run, by the names that the program gave them.
     states: BTreeMap<String, StateName>,
+    /// The number of nodes in this run.
+    nodes: u8,
 }
 
 /// A new run begins on this thread.
@@ -109,57 +121,85 @@ pub(super) fn ask<R: Replica, T>(
     effects: &mut Effects<'_, R>,
     with: impl FnOnce(&str, &mut BTreeMap<String, StateName>, &mut Effects<'_, R>) -> T,
 ) -> T {
-    if let Line::Start(start) = line {
-        CLUSTER_SIZE.set(start.voters);
+    // An interleaved run is suspended while it waits for the response, so it must not leave its link in `LINK`.
+    // The link is only put back if the response could be used. Otherwise the next run starts a new process.
+    let mut link = take_link().unwrap_or_else(|trouble| blame(trouble));
+    let events = link.events.unwrap_or_else(|| {
+        link.states.clear();
+        link.begins().unwrap_or_else(|trouble| blame(trouble));
+        0
+    });
+    if events >= MOST_EVENTS {
+        blame(format!(
+            "run still not finished after {MOST_EVENTS} events; check for an endless message loop"
+        ));
     }
-    LINK.with_borrow_mut(|place| {
-        let mut link = place.take().unwrap_or_else(|| {
-            let launch = LAUNCH.get().expect("a program was named");
-            Link::greeted(&launch.start).unwrap_or_else(|trouble| blame(trouble)).0
-        });
-        let events = link.events.unwrap_or_else(|| {
-            link.states.clear();
-            link.begins().unwrap_or_else(|trouble| blame(trouble));
-            0
-        });
-        if events >= MOST_EVENTS {
-            blame(format!(
-                "run still not finished after {MOST_EVENTS} events; check for an endless message loop"
-            ));
-        }
-        link.events = Some(events + 1);
-        if PAUSE.take() {
-            link.pause().unwrap_or_else(|trouble| blame(trouble));
-        }
-        if let Some(extra) = link.peer.unasked() {
-            blame(unasked_for(&[&extra]));
-        }
-        // A process of which the last answer could not be used begins anew: the link is only put back after this.
-        let response = link.told(line);
-        if effects.is_logging() {
-            effects.log(link.peer.log());
-        }
-        response.unwrap_or_else(|trouble| blame(trouble));
-        // The effects of an interrupted step depend on timing, and so does the state of its process.
-        if let Some(hang) = reported_hang(&link.answer) {
-            blame(hang);
-        }
-        let Link { answer, states, .. } = &mut link;
-        let result = with(answer, states, effects);
-        *place = Some(link);
-        result
-    })
+    link.events = Some(events + 1);
+    if let Line::Start(start) = line {
+        link.nodes = start.voters;
+    }
+    if PAUSE.take() {
+        link.pause().unwrap_or_else(|trouble| blame(trouble));
+    }
+    if let Some(extra) = link.peer.unasked() {
+        blame(unasked_for(&[&extra]));
+    }
+    let response = link.told(line);
+    if effects.is_logging() {
+        effects.log(link.peer.log());
+    }
+    response.unwrap_or_else(|trouble| blame(trouble));
+    // The effects of an interrupted step depend on timing, and so does the state of its process.
+    if let Some(hang) = reported_hang(&link.answer) {
+        blame(hang);
+    }
+    CLUSTER_SIZE.set(link.nodes);
+    let Link { answer, states, .. } = &mut *link;
+    let result = with(answer, states, effects);
+    LINK.set(Some(link));
+    result
+}
+
+/// Takes this thread's link, or starts a process if there is none.
+fn take_link() -> Result<Box<Link>, String> {
+    let start = || Ok(Box::new(Link::greeted(&LAUNCH.get().expect("a program was named").start)?.0));
+    LINK.take().map_or_else(start, Ok)
+}
+
+/// Lends this thread's process to `work`, and ends it unless that returns true.
+pub(super) fn lend_process(work: impl FnOnce(&mut dyn Peer) -> bool) -> bool {
+    let link = take_link().ok().and_then(|mut link| work(link.peer.as_mut()).then_some(link));
+    let is_intact = link.is_some();
+    LINK.set(link);
+    is_intact
+}
+
+/// Performs a run over `link`. Returns false if a response could not be used.
+pub(super) fn with_link(link: Link, run: impl FnOnce()) -> bool {
+    LINK.set(Some(Box::new(link)));
+    run();
+    LINK.take().is_some()
 }
 
 impl Link {
+    pub(super) fn new(peer: Box<dyn Peer>) -> Self {
+        Self {
+            peer,
+            line: Vec::new(),
+            answer: String::new(),
+            events: None,
+            states: BTreeMap::new(),
+            nodes: 0,
+        }
+    }
+
     /// Starts a program and greets it.
     ///
     /// # Errors
     ///
     /// If it cannot be started, or its answer is wrong. The text says what to do.
     pub(super) fn greeted(start: &Starter) -> Result<(Self, Hello), String> {
-        let (line, answer, states) = (Vec::new(), String::new(), BTreeMap::new());
-        let mut link = Self { peer: start()?, line, answer, events: None, states };
+        let mut link = Self::new(start()?);
         link.told(&Line::Hello { protocol: PROTOCOL })?;
         let mut hello: Hello = understood(&link.answer)?;
         for text in [&mut hello.name, &mut hello.version].into_iter().chain(&mut hello.options) {

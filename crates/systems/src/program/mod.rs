@@ -7,6 +7,7 @@
 
 mod convert;
 mod errors;
+mod interleave;
 mod link;
 mod no_ops;
 mod offset;
@@ -17,14 +18,17 @@ mod waivers;
 use crate::Listed;
 use crate::program::convert::{entry_shown, shown};
 use crate::program::errors::unknown_option;
+use crate::program::interleave::Slots;
 use crate::program::link::{LAUNCH, Launch, Link, begin};
 use crate::program::protocol::{Hello, Line, OwnTimer, Start};
 use crate::program::server::Server;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use whitewater_check::membership::Membership;
 use whitewater_check::property::Property;
 use whitewater_check::types::Index;
 use whitewater_sim::effects::Effects;
+use whitewater_sim::interleave::Interleaver;
 use whitewater_sim::plan::{MEMBERS, PROGRAM, SystemConfig};
 use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported};
 use whitewater_sim::run::Simulation;
@@ -170,6 +174,12 @@ impl System for Program {
             Some(OwnTimer::Own) => ElectionTimer::Own,
             Some(OwnTimer::Unforceable) => ElectionTimer::Unforceable,
         }
+    }
+
+    fn interleaver() -> Option<&'static dyn Interleaver> {
+        static SLOTS: OnceLock<Slots> = OnceLock::new();
+        let slots = Some(LAUNCH.get()?.hello.slots).filter(|slots| *slots > 1)?;
+        Some(SLOTS.get_or_init(|| Slots(slots)))
     }
 }
 

@@ -166,6 +166,9 @@ pub(super) struct Hello {
     /// Whether `apply` may omit entries that have no client command.
     #[serde(default)]
     pub(super) skips_no_ops: bool,
+    /// How many independent runs one process can host at a time. Above 1, events may have `slot` and `more`.
+    #[serde(default)]
+    pub(super) slots: u32,
 }
 
 /// Whether the `election` timer event makes a node's deadline expire (`own`) or not (`unforceable`).

@@ -31,17 +31,18 @@ impl<T> FailFast<T> {
         Self { state: Mutex::new(state), advanced: Condvar::new() }
     }
 
-    /// Takes the next run with `take` and gives it a ticket. Blocks while the window is full.
-    pub(super) fn start<R>(&self, take: impl FnOnce() -> Option<R>) -> Option<(u64, R)> {
+    /// Takes the next runs with `take`, and returns them with the first of their consecutive tickets. Blocks while
+    /// the window is full.
+    pub(super) fn start<R>(&self, take: impl FnOnce() -> Vec<R>) -> Option<(u64, Vec<R>)> {
         let is_full = |state: &mut State<T>| !state.closed && state.started - state.recorded >= WINDOW;
         let mut state =
             self.advanced.wait_while(locked(&self.state), is_full).unwrap_or_else(PoisonError::into_inner);
         if state.closed {
             return None;
         }
-        let next = (state.started, take()?);
-        state.started += 1;
-        Some(next)
+        let (ticket, runs) = (state.started, take());
+        state.started += runs.len() as u64;
+        Some((ticket, runs))
     }
 
     /// Adds a finished run, and passes each run whose turn has come to `record`, which returns whether it failed.
@@ -72,14 +73,16 @@ mod tests {
     fn runs_are_recorded_in_order_up_to_the_first_failure() {
         for order in [[0, 1, 2, 3, 4], [4, 3, 2, 1, 0], [3, 0, 2, 4, 1]] {
             let (buffer, mut recorded) = (FailFast::new(false), Vec::new());
-            (0..5).for_each(|ticket| assert_eq!(buffer.start(|| Some(())), Some((ticket, ()))));
+            for (ticket, count) in [(0, 1), (1, 3), (4, 1)] {
+                assert_eq!(buffer.start(|| vec![(); count]), Some((ticket, vec![(); count])));
+            }
             for ticket in order {
                 buffer.finish(ticket, ticket, |run| {
                     recorded.push(run);
                     run == 2 || run == 3
                 });
             }
-            assert_eq!((recorded, buffer.start(|| Some(()))), (vec![0, 1, 2], None));
+            assert_eq!((recorded, buffer.start(|| vec![()])), (vec![0, 1, 2], None));
         }
     }
 }

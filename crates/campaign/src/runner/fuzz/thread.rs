@@ -6,6 +6,7 @@ use crate::failures::group::{Group, Place};
 use crate::jobs::batch::Batch;
 use crate::runner::determinism::Difference;
 use crate::runner::fuzz::Job;
+use crate::runner::fuzz::interleaved::Interleaved;
 use crate::runner::fuzz::shared::{Finished, Shared, ThreadState};
 use crate::runner::worker::{Worker, locked};
 use std::sync::Arc;
@@ -27,35 +28,14 @@ const SAMPLE: u64 = 0x7361_6d70_6c65;
 pub(super) fn work(number: usize, shared: &Shared) {
     let state = &shared.threads[number];
     let worker = Worker::new(shared.how.settings, Arc::clone(&state.pulse), &shared.stopped);
-    let mut thread = Thread { number, shared, state, worker, begun: 0 };
+    let interleaved = Interleaved::new(shared.jobs.iter().map(Job::batch));
+    let mut thread = Thread { number, shared, state, worker, interleaved, begun: 0 };
     // These count as done, so they are not interrupted when the campaign is stopped.
     let known = || locked(&shared.known).pop();
     while let Some((job, group)) = known() {
         thread.catch_again(job, group);
     }
-    let take = || locked(&shared.turns).take();
-    match &shared.fail_fast {
-        None => {
-            while let Some((job, seed)) = thread.worker.next(take)
-                && let Some(run) = thread.run(job, seed)
-            {
-                thread.record(run);
-            }
-        }
-        Some(buffer) => {
-            while let Some((ticket, (job, seed))) = thread.worker.next(|| buffer.start(take))
-                && let Some(run) = thread.run(job, seed)
-            {
-                buffer.finish(ticket, run, |run| {
-                    let failed = thread.record(run);
-                    if failed {
-                        shared.abandon_runs();
-                    }
-                    failed
-                });
-            }
-        }
-    }
+    while thread.run_next_seeds() {}
 }
 
 struct Thread<'a> {
@@ -63,11 +43,65 @@ struct Thread<'a> {
     shared: &'a Shared,
     state: &'a ThreadState,
     worker: Worker<'a>,
+    interleaved: Interleaved,
     /// How many runs it has started.
     begun: u64,
 }
 
 impl Thread<'_> {
+    /// Takes seeds, runs them and records them. Returns false if there were none, or they were abandoned.
+    fn run_next_seeds(&mut self) -> bool {
+        let (shared, size) = (self.shared, self.interleaved.next_size());
+        let take = || {
+            let mut turns = locked(&shared.turns);
+            Vec::from_iter(std::iter::from_fn(|| turns.take()).take(size))
+        };
+        let taken = self.worker.next(|| match &shared.fail_fast {
+            None => Some((0, take())),
+            Some(buffer) => buffer.start(take),
+        });
+        let Some((first_ticket, seeds)) = taken.filter(|(_, seeds)| !seeds.is_empty()) else { return false };
+        let mut ready = self
+            .watched(seeds[0].0, seeds[0].1, |thread| {
+                let runs = seeds.iter().map(|&(job, seed)| (job, shared.jobs[job].batch(), seed));
+                thread.interleaved.run(runs, &thread.worker, shared.how.settings)
+            })
+            .into_iter();
+        for (ticket, (job, seed)) in (first_ticket..).zip(seeds) {
+            let Some(run) = self.complete(job, seed, ready.next()) else { return false };
+            match &shared.fail_fast {
+                None => _ = self.record(run),
+                Some(buffer) => buffer.finish(ticket, run, |run| {
+                    let failed = self.record(run);
+                    if failed {
+                        shared.abandon_runs();
+                    }
+                    failed
+                }),
+            }
+        }
+        true
+    }
+
+    /// Returns the `interleaved` run of a seed, or runs it alone. Returns `None` if the run was abandoned.
+    fn complete(&mut self, job: usize, seed: u64, interleaved: Option<Finished>) -> Option<Finished> {
+        if self.worker.is_left() {
+            return None;
+        }
+        if interleaved.is_some() && !is_repeated(&self.shared.jobs[job].batch(), seed) {
+            return interleaved;
+        }
+        let mut alone = self.run(job, seed)?;
+        // Runs that affect each other show up as nondeterminism.
+        if let (Some(Finished { result: Ok((first, _)), .. }), Ok((second, difference))) =
+            (&interleaved, &mut alone.result)
+            && first.digest != second.digest
+        {
+            difference.get_or_insert(Difference { seed, step: None, digests: (first.digest, second.digest) });
+        }
+        Some(alone)
+    }
+
     /// Runs a seed. Returns `None` if the run was abandoned.
     fn run(&mut self, job: usize, seed: u64) -> Option<Finished> {
         let shared = self.shared;

@@ -11,7 +11,8 @@ import (
 )
 
 func main() {
-	whitewater.Run(whitewater.Program{Name: "example", Version: "0.1", Start: start})
+	program := whitewater.Program{Name: "example", Version: "0.1", Start: start}
+	whitewater.RunWith(program, whitewater.Config{InterleaveRuns: true})
 }
 
 type node struct {

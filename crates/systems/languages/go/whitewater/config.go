@@ -12,6 +12,9 @@ type Config struct {
 	IndexOffset uint64
 	// SkipsNoOps is true if Apply is called only for client commands. Whitewater applies the other entries.
 	SkipsNoOps bool
+	// InterleaveRuns lets one process host several runs at a time, which makes campaigns faster. Set it only if
+	// nodes use no global state.
+	InterleaveRuns bool
 
 	_ struct{}
 }
@@ -44,5 +47,8 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.SkipsNoOps {
 		hello.truth("skips_no_ops", true)
+	}
+	if c.InterleaveRuns {
+		hello.number("slots", slots)
 	}
 }

@@ -12,8 +12,8 @@ type Effects struct {
 	// list has the effects of this step in JSON, and log the value of ShowLog.
 	list line
 	log  line
-	// captured counts the calls to Capture in this run.
-	captured int
+	// run is the run that this step belongs to.
+	run *run
 	// stored is nil except in a node's first step.
 	stored *stored
 }
@@ -207,8 +207,11 @@ func (e *Effects) Answer(command string) { e.named("answer", command) }
 
 // Capture captures the state machine and returns a handle for Snapshot.State.
 func (e *Effects) Capture() string {
-	e.captured++
-	name := "state " + strconv.Itoa(e.captured)
+	if e.run == nil { // A user's unit test may pass the zero value.
+		e.run = &run{}
+	}
+	e.run.captured++
+	name := "state " + strconv.Itoa(e.run.captured)
 	e.named("capture", name)
 	return name
 }

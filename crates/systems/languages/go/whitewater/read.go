@@ -13,6 +13,10 @@ type event struct {
 	start  Start
 	stored stored
 
+	// slot is the run that the event belongs to. more is true if another event follows without waiting.
+	slot int
+	more bool
+
 	node, from, peer, to int
 	now                  time.Duration
 	timer                Timer
@@ -41,6 +45,10 @@ func (r *reader) field(event *event, name []byte) {
 	switch string(name) {
 	case "node":
 		event.node = int(r.number())
+	case "slot":
+		event.slot = int(r.number())
+	case "more":
+		event.more = r.skip()[0] == 't'
 	case "now":
 		event.now = time.Duration(r.number())
 	case "timer":

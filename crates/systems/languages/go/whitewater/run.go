@@ -20,12 +20,22 @@ type process struct {
 	state, progress line
 }
 
-// cluster has the nodes of one run.
+// slots is the number of runs that a process can host at a time.
+const slots = 64
+
+// run is the state of one run.
+type run struct {
+	// nodes is indexed by node ID; index 0 is unused.
+	nodes []*process
+	// captured counts the calls to Capture.
+	captured int
+}
+
+// cluster has the nodes of the runs in progress.
 type cluster struct {
 	program Program
 	config  Config
-	// nodes is indexed by node ID; index 0 is unused.
-	nodes   []*process
+	runs    [slots]run
 	event   event
 	effects Effects
 	answer  line
@@ -59,7 +69,7 @@ func RunWith(program Program, config Config) {
 }
 
 func serve(program Program, input io.Reader, output io.Writer, config Config) error {
-	lines := bufio.NewReaderSize(input, 1<<16)
+	lines, responses := bufio.NewReaderSize(input, 1<<16), bufio.NewWriterSize(output, 1<<16)
 	cluster := cluster{program: program, config: config}
 	for {
 		text, err := lines.ReadSlice('\n')
@@ -75,7 +85,10 @@ func serve(program Program, input io.Reader, output io.Writer, config Config) er
 		if err != nil {
 			return err
 		}
-		if _, err := output.Write(cluster.answered(text)); err != nil {
+		if _, err = responses.Write(cluster.answered(text)); err == nil && !cluster.event.more {
+			err = responses.Flush()
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -101,7 +114,7 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 	case "hello":
 		c.hello()
 	case "run":
-		c.nodes, c.effects.captured = nil, 0
+		c.runs[c.event.slot] = run{}
 		if c.config.NewRun != nil {
 			c.config.NewRun()
 		}
@@ -130,11 +143,12 @@ func (c *cluster) hello() {
 // step delivers the event to its node and encodes the effects and state changes.
 func (c *cluster) step() {
 	event, do := &c.event, &c.effects
+	do.run = &c.runs[event.slot]
 	do.now, do.list, do.log, do.stored = event.now, do.list[:0], do.log[:0], nil
 	if string(event.name) == "start" {
 		c.start()
 	} else {
-		take(c.nodes[event.node].node, event, do)
+		take(do.run.nodes[event.node].node, event, do)
 	}
 	if len(do.list) > 0 {
 		c.answer.key("effects")
@@ -142,7 +156,7 @@ func (c *cluster) step() {
 		c.answer = append(c.answer, do.list...)
 		c.answer.raw("]")
 	}
-	c.show(c.nodes[event.node])
+	c.show(do.run.nodes[event.node])
 }
 
 func (c *cluster) start() {
@@ -155,10 +169,11 @@ func (c *cluster) start() {
 		c.effects.Restore(*start.Snapshot)
 	}
 	process.state.state(&before)
-	for len(c.nodes) <= start.Node {
-		c.nodes = append(c.nodes, nil)
+	run := c.effects.run
+	for len(run.nodes) <= start.Node {
+		run.nodes = append(run.nodes, nil)
 	}
-	c.nodes[start.Node] = process
+	run.nodes[start.Node] = process
 	process.node = c.program.Start(*start, &c.effects)
 }
 

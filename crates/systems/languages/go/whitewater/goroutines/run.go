@@ -44,7 +44,7 @@ type Changer interface{ ChangeMembers(members ww.Members) }
 type Config struct {
 	// Program's Start and Transfer are set by Run.
 	Program ww.Program
-	// Client's ElectionTimer is set by Run.
+	// Client's ElectionTimer is set by Run, and its InterleaveRuns is ignored.
 	Client ww.Config
 	// DropDuplicates serves a request at most once, like RPC over TCP.
 	DropDuplicates bool
@@ -88,7 +88,7 @@ func Run[S Server](config Config, boot func(*Process) S) {
 
 	c := &cluster{config: config, processes: map[int]*Process{}}
 	program, client := config.Program, config.Client
-	client.NewRun, client.ElectionTimer = c.reset, ww.UnforceableTimer
+	client.NewRun, client.ElectionTimer, client.InterleaveRuns = c.reset, ww.UnforceableTimer, false
 	if _, ok := any(zero).(Elector); ok {
 		client.ElectionTimer = ww.OwnTimer
 	}
