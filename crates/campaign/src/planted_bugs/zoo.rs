@@ -123,7 +123,7 @@ impl Bag {
 ///
 /// Panics if the system refuses the batch, or if a worker thread has panicked.
 pub fn hunt(batch: &Batch<'_>, quarry: Quarry<'_>, how: &Hunting, abort: &AtomicBool) -> Bag {
-    hunt_until(batch, quarry, how, abort, has_every_class)
+    hunt_until(batch, quarry, how, abort, |caught, properties, _| has_every_class(caught, properties))
 }
 
 /// Like [`hunt`], but a campaign ends at its first sighting. [`Caught::first`] is the same for both.
@@ -132,7 +132,26 @@ pub fn hunt(batch: &Batch<'_>, quarry: Quarry<'_>, how: &Hunting, abort: &Atomic
 ///
 /// As [`hunt`] does.
 pub fn hunt_first(batch: &Batch<'_>, quarry: Quarry<'_>, how: &Hunting, abort: &AtomicBool) -> Bag {
-    hunt_until(batch, quarry, how, abort, |caught, _| caught.first().is_some())
+    hunt_until(batch, quarry, how, abort, |caught, _, _| caught.first().is_some())
+}
+
+/// Like [`hunt`], but a campaign that has simulated `steps` steps ends if it has a sighting, or if no bug is planted.
+/// [`Caught::first`] is the same for both if there is a bug.
+///
+/// # Panics
+///
+/// As [`hunt`] does.
+pub fn hunt_within(
+    batch: &Batch<'_>,
+    quarry: Quarry<'_>,
+    how: &Hunting,
+    steps: u64,
+    abort: &AtomicBool,
+) -> Bag {
+    let is_control = batch.plan(1).system.bug.is_none();
+    hunt_until(batch, quarry, how, abort, |caught, properties, done| {
+        has_every_class(caught, properties) || done >= steps && (is_control || caught.first().is_some())
+    })
 }
 
 fn hunt_until(
@@ -140,7 +159,7 @@ fn hunt_until(
     quarry: Quarry<'_>,
     how: &Hunting,
     abort: &AtomicBool,
-    is_done: fn(&Caught, &[Property]) -> bool,
+    is_done: impl Fn(&Caught, &[Property], u64) -> bool + Sync,
 ) -> Bag {
     let runs = match quarry {
         Quarry::Violation(_) => how.seeds,
@@ -150,13 +169,14 @@ fn hunt_until(
         let mut runner = (batch.runner)();
         move |seed| run(runner.as_mut(), batch.plan(seed))
     };
-    let fold = |(caught, verdicts): &mut (Caught, Vec<Verdict>), seed, result| {
+    let fold = |(caught, verdicts, steps): &mut (Caught, Vec<Verdict>, u64), seed, result| {
         let verdict = accepted(result);
         caught.runs += 1;
         match quarry {
             Quarry::Violation(properties) => {
                 note(caught, properties, &verdict);
-                is_done(caught, properties)
+                *steps += u64::from(verdict.steps);
+                is_done(caught, properties, *steps)
             }
             Quarry::Delay => {
                 verdicts.push(verdict);
@@ -175,7 +195,7 @@ fn hunt_until(
     };
     let seeds = (0..how.campaigns).map(|campaign| first_seeds(how, campaign, runs));
     let campaigns =
-        scan(seeds, how.threads, abort, worker, fold).into_iter().map(|(caught, _)| caught).collect();
+        scan(seeds, how.threads, abort, worker, fold).into_iter().map(|(caught, ..)| caught).collect();
     Bag { campaigns }
 }
 

@@ -17,6 +17,9 @@ const DETECTION: &str = "## Seeds to find each bug
 - *property*: the same for safety and liveness properties.
 - *to property*: median seeds until a safety or liveness property was violated.
 
+Once it has found the bug, a campaign looks for the other class of violation only until it has simulated
+1.5 million steps in all.
+
 A dash means that too few campaigns found a violation to give the figure, and \"never\" that none did. A cell
 is empty if no property of that class is expected to catch the bug.
 
@@ -37,7 +40,7 @@ A dash means that no run was shrunk or explained, for example because no single 
 
 const CONTROL: &str = "## Without a planted bug
 
-The correct Raft must pass. The table lists the campaigns for which this was measured.
+The correct Raft must pass. Each of its campaigns ends after 1.5 million steps.
 
 - *runs*: runs in all campaigns.
 - *failed*: campaigns that reported a failure, out of those run.
