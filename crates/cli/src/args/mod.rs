@@ -18,7 +18,7 @@ pub(crate) use explore::Explore;
 pub(crate) use github::Github;
 pub(crate) use groups::{Changes, OneRun, Runs, Which};
 pub(crate) use init::Init;
-pub(crate) use runs::{BUDGET, Export, ExportForm, Fuzz, Merge, Replay, Report, Run, Shrink, Why};
+pub(crate) use runs::{Export, ExportForm, Fuzz, Merge, Replay, Report, Run, Shrink, Why};
 pub(crate) use test::Test;
 pub(crate) use tools::{CAMPAIGNS, Check, Completions, Judge, List, New, STORIES, Schema, Zoo};
 

@@ -11,7 +11,7 @@ use whitewater_campaign::seeds::parse_seed;
 use whitewater_campaign::shard::Shard;
 
 /// The default number of steps that may be simulated. It takes about five seconds on two threads.
-pub(crate) const BUDGET: u64 = 20_000_000;
+const BUDGET: u64 = 20_000_000;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Run {

@@ -4,8 +4,9 @@
 //! them. The list of bugs says what counts as finding each one.
 
 use crate::args::choices::Format;
-use crate::args::{BUDGET, CAMPAIGNS, Common, STORIES, Zoo};
+use crate::args::{CAMPAIGNS, Common, STORIES, Zoo};
 use crate::atomic_file::ready;
+use crate::commands::shrink::FOR_THE_WORST;
 use crate::exit::Exit;
 use crate::input::load::{Wanted, load};
 use crate::input::systems::bug_help;
@@ -20,7 +21,7 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shrink::How;
 use whitewater_campaign::smallest::{Smallest, smallest};
 use whitewater_campaign::truth::{Honesty, Stories, stories};
-use whitewater_campaign::zoo::{Bag, Hunting, Quarry, SIZES, hunt, hunt_first, untried};
+use whitewater_campaign::zoo::{Bag, Hunting, Quarry, SIZES, hunt_first, hunt_within, untried};
 use whitewater_check::property::Property;
 use whitewater_report::zoo::{Hunted, Looked, document, json_lines, markdown, table};
 use whitewater_sim::scenario::Scenario;
@@ -112,6 +113,9 @@ fn campaign(folder: &Path, name: &str) -> PathBuf {
         false => Path::new(CAMPAIGNS).join(name),
     }
 }
+
+/// A campaign ends after this many steps, unless it has not found its bug yet.
+const MAX_STEPS: u64 = 1_500_000;
 
 /// The options that make a run correct although a bug is planted.
 const HONESTY: Honesty = Honesty { after: HONEST_AFTER, at: HONEST_IN };
@@ -244,13 +248,17 @@ impl Ground {
         } else {
             (Quarry::Violation(properties), self.how.seeds)
         };
-        let hunt = if self.first_only { hunt_first } else { hunt };
-        hunt(batch, quarry, &Hunting { seeds, ..self.how }, stop)
+        let how = Hunting { seeds, ..self.how };
+        if self.first_only {
+            hunt_first(batch, quarry, &how, stop)
+        } else {
+            hunt_within(batch, quarry, &how, MAX_STEPS, stop)
+        }
     }
 
     /// The smallest run that shows a bug, if it was requested.
     fn smallest(&self, batch: &Batch<'_>, bag: &Bag, stop: &AtomicBool) -> Option<Smallest> {
-        let how = How { budget: BUDGET, threads: self.how.threads };
+        let how = How { budget: FOR_THE_WORST, threads: self.how.threads };
         self.shrinks.then(|| smallest(batch, bag, self.how.seeds, &how, stop)).flatten()
     }
 }

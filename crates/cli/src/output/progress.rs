@@ -4,13 +4,19 @@ use crate::args::Common;
 use crate::args::choices::ProgressForm;
 use crate::say;
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use std::collections::BTreeMap;
 use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 use whitewater_campaign::fuzz;
+use whitewater_campaign::group::Group;
+use whitewater_check::property::Property;
 use whitewater_report::words::grouped;
 
 /// When the first line is printed. Each later line comes after twice the time of the one before.
 const FIRST_LINE: Duration = Duration::from_secs(2);
+
+/// A campaign that ends sooner than this shows its failures only in its report.
+const FIRST_FAILURE: Duration = Duration::from_millis(500);
 
 /// How progress is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +87,13 @@ impl Display {
         }
     }
 
+    fn aside(&self, print: impl FnOnce()) {
+        match self {
+            Self::Bar(bar) => bar.suspend(print),
+            Self::Silent | Self::Lines(_) => print(),
+        }
+    }
+
     /// Prints a line if this display uses lines and one is due.
     fn line(&mut self, elapsed: Duration, words: impl FnOnce() -> String) {
         if let Self::Lines(next) = self
@@ -132,10 +145,7 @@ impl Progress {
 
     /// Prints something else without disturbing the bar.
     pub(crate) fn aside(&self, print: impl FnOnce()) {
-        match &self.display {
-            Display::Bar(bar) => bar.suspend(print),
-            Display::Silent | Display::Lines(_) => print(),
-        }
+        self.display.aside(print);
     }
 }
 
@@ -147,13 +157,15 @@ pub(crate) struct Pace {
     limit: Option<Duration>,
     /// What an earlier process did. It took none of this time.
     before: fuzz::Progress,
+    /// The properties that were violated so far, each with its line unless that has been printed.
+    found: BTreeMap<Property, Option<String>>,
 }
 
 impl Pace {
     /// The display for a campaign that starts here, perhaps with a time limit.
     pub(crate) fn new(before: fuzz::Progress, limit: Option<Duration>, common: &Common) -> Self {
         let form = Form::for_runs(before.total, common);
-        Self { display: Display::new(form), began: Instant::now(), limit, before }
+        Self { display: Display::new(form), began: Instant::now(), limit, before, found: BTreeMap::new() }
     }
 
     /// A display that shows nothing.
@@ -163,12 +175,26 @@ impl Pace {
             began: Instant::now(),
             limit: None,
             before: fuzz::Progress::default(),
+            found: BTreeMap::new(),
         }
+    }
+
+    /// Notes a failed run. The next update shows it, if it is the first violation of its property.
+    pub(crate) fn failed(&mut self, failure: &Group) {
+        let Group { property, seed, scenario, capsule, .. } = failure;
+        self.found.entry(*property).or_insert_with(|| {
+            let saved = capsule.as_ref().map_or(String::new(), |file| format!(", saved as {file}"));
+            Some(format!("  found {} in seed {seed} of {scenario}{saved}", property.name()))
+        });
     }
 
     /// Updates the display.
     pub(crate) fn tell(&mut self, progress: &fuzz::Progress, now: Instant) {
         let (elapsed, limit, before) = (now.duration_since(self.began), self.limit, &self.before);
+        if elapsed >= FIRST_FAILURE && !matches!(self.display, Display::Silent) {
+            let lines = self.found.values_mut().filter_map(Option::take);
+            lines.for_each(|line| self.display.aside(|| say(line)));
+        }
         let words = || words(progress, before, elapsed, limit);
         self.display.tell(elapsed, permille(progress, elapsed, limit), words);
     }

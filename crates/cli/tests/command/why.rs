@@ -81,8 +81,8 @@ fn a_run_with_other_values_has_them_in_its_story_and_in_the_line_to_paste() {
 fn a_kind_of_failure_is_told_with_what_it_needs_and_so_is_its_capsule() {
     let reports = folder("why-needs");
     let small = format!("{SCENARIOS}/campaign/small.json");
-    let bug = ["--bug", "counts-unsynced-self"];
-    let which = ["--seeds", "31..31", "--report-dir", text(&reports)];
+    let bug = ["--bug", "truncates-matching"];
+    let which = ["--seeds", "6..6", "--report-dir", text(&reports)];
     let said = stdout(&whitewater(&[&["fuzz", &small], &bug[..], &which[..]].concat()));
     let table = |text: &str| -> Vec<String> {
         let rows = text.lines().skip_while(|line| !line.ends_with("node  event")).skip(1);

@@ -6,7 +6,7 @@ use crate::commands::fuzz::files::CampaignFiles;
 use crate::commands::fuzz::state::CampaignState;
 use crate::commands::fuzz::watchdog::{Meanwhile, hunt};
 use crate::commands::replay::story_of;
-use crate::commands::shrink::shrink_all;
+use crate::commands::shrink::shrink_group;
 use crate::exit::Exit;
 use crate::input::batches::Row;
 use crate::output::Output;
@@ -115,15 +115,18 @@ impl Campaign<'_> {
     fn shrink_and_explain(&self, results: &mut Results, files: &mut CampaignFiles, threads: usize) {
         let Self { program, systems, stop, .. } = *self;
         let groups = &mut results.groups;
-        let (shrunk, explained) = if self.suite.is_some() {
-            let examples = Suite::examples(groups);
-            (examples.first().map_or(0..0, |&worst| worst..worst + 1), examples)
-        } else {
-            (0..groups.len(), (0..groups.len()).collect())
+        let examples = Suite::examples(groups);
+        let worst = examples.first().copied();
+        let (shrunk, explained) = match self.suite {
+            Some(_) => (Vec::from_iter(worst), examples),
+            None => ((0..groups.len()).collect(), (0..groups.len()).collect()),
         };
         let mut error = results.trouble.take();
-        if !self.args.no_shrink {
-            error = error.or(shrink_all(&mut groups[shrunk], program, systems, threads, stop));
+        // The worst comes first, so that it is done if the user interrupts.
+        let order = worst.into_iter().chain(shrunk.into_iter().filter(|place| Some(*place) != worst));
+        for (turn, place) in order.enumerate().filter(|_| !self.args.no_shrink) {
+            let trouble = shrink_group(&mut groups[place], turn == 0, program, systems, threads, stop).err();
+            error = error.or(trouble.map(|trouble| trouble.to_string()));
         }
         files.check(error.map_or(Ok(()), |error| Err(std::io::Error::other(error))));
         files.write(|store| groups.iter_mut().try_for_each(|group| store.settle(group)));
@@ -182,8 +185,11 @@ struct Watched<'a> {
 }
 
 impl Meanwhile for Watched<'_> {
-    fn look(&mut self) {
-        self.failures.try_iter().for_each(|failure| self.live.failed(&failure));
+    fn look(&mut self, pace: &mut Pace) {
+        for failure in self.failures.try_iter() {
+            self.live.failed(&failure);
+            pace.failed(&failure);
+        }
     }
 
     fn note(&mut self, so_far: &Results) {

@@ -18,7 +18,7 @@ const BETWEEN_NOTES: Duration = Duration::from_secs(20);
 /// What happens while a campaign runs.
 pub(crate) trait Meanwhile {
     /// Called from time to time, and once at the end.
-    fn look(&mut self) {}
+    fn look(&mut self, _pace: &mut Pace) {}
 
     /// Called after a while, and then again and again, with the results of the first seeds. All threads wait for it.
     fn note(&mut self, _so_far: &Results) {}
@@ -48,7 +48,7 @@ pub(crate) fn hunt(
                 ends = true;
                 fuzz.leave();
             }
-            meanwhile.look();
+            meanwhile.look(&mut pace);
             pace.tell(&fuzz.progress(), now);
             let posts = fuzz.posts();
             hung = moved.hung(&posts, now);
@@ -68,8 +68,8 @@ pub(crate) fn hunt(
         fuzz.go_on();
         noted = Instant::now();
     }
+    meanwhile.look(&mut pace);
     drop(pace);
-    meanwhile.look();
     let over = fuzz.is_over();
     (fuzz.results(), if over { Vec::new() } else { hung })
 }

@@ -6,7 +6,7 @@
 mod input;
 
 use crate::args::choices::ShrinkFormat;
-use crate::args::{BUDGET, Common, Shrink};
+use crate::args::{Common, Shrink};
 use crate::atomic_file::write;
 use crate::commands::replay::capsule_of;
 use crate::commands::replay::selection::{Selection, exemption_notes};
@@ -24,15 +24,24 @@ use whitewater_campaign::group::Group;
 use whitewater_campaign::replay::replay as run_again;
 use whitewater_campaign::shrink::{Case, How, Shrunk, needs_with, shrink_with};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::Property;
 use whitewater_report::shrunk::{json, page, told};
 use whitewater_report::words::counted;
-use whitewater_sim::plan::Plan;
+use whitewater_sim::plan::{PROGRAM, Plan};
 use whitewater_sim::scenario::found::{Found, ShrunkFrom};
 use whitewater_systems::Listed;
 
-/// The largest number of steps to simulate for all groups of failures of a campaign.
-const FOR_ALL: u64 = 2 * BUDGET;
+/// The budget of a campaign for its worst failure, in steps.
+pub(crate) const FOR_THE_WORST: u64 = 4_000_000;
+
+/// The other failures are usually symptoms of the same bug, and get one part in this many.
+const OTHERS: u64 = 25;
+
+/// An external program is slower, and gets one part in this many.
+const PROGRAMS: u64 = 20;
+
+/// With less than this, a run of a few hundred steps is not even taken apart once.
+const MIN_BUDGET: u64 = 60_000;
 
 /// Runs the command `shrink`.
 pub(crate) fn shrink(
@@ -78,7 +87,7 @@ fn try_shrink(
         say(format_args!("error: {}: the run does not violate {}", capsule.file(), capsule.property.name()));
         return Err(Exit::NotReproduced);
     };
-    if shrunk.spent >= how.budget && !common.quiet {
+    if how.is_exhausted_by(shrunk.spent) && !common.quiet {
         let steps = counted(how.budget, "step");
         say(format_args!("note: stopped after {steps}; a larger --budget may shrink it further"));
     }
@@ -94,35 +103,28 @@ fn try_shrink(
     Ok(exit)
 }
 
-/// Shrinks the capsules of a campaign. Returns the first error while writing.
-pub(crate) fn shrink_all(
-    groups: &mut [Group],
+/// Shrinks the capsule of a group of failures, unless it is already shrunk.
+///
+/// # Errors
+///
+/// If the capsule cannot be written.
+pub(crate) fn shrink_group(
+    group: &mut Group,
+    is_worst: bool,
     program: &str,
     systems: &[Listed],
     threads: usize,
     stop: &AtomicBool,
-) -> Option<String> {
-    let mut kinds: Vec<&mut Group> =
-        groups.iter_mut().filter(|group| group.capsule.is_some() && !group.is_unmet_expectation()).collect();
-    // Outcomes matter most, so they are shrunk last: what a group leaves of its share of the budget goes to those after
-    // it.
-    kinds.sort_by_key(|group| group.property.class() == Class::Early);
-    let (mut left, mut trouble) = (FOR_ALL, None);
-    for (place, group) in kinds.into_iter().enumerate().rev().map(|(place, group)| (place as u64, group)) {
-        let Some(file) = group.capsule.clone() else { continue };
-        let goes_on = !stop.load(Ordering::Relaxed);
-        let capsule = goes_on.then(|| Capsule::read(Path::new(&file), program, systems).ok()).flatten();
-        let Some(capsule) = capsule.filter(|capsule| capsule.from.is_none()) else { continue };
-        let how = How { budget: (left / (place + 1)).min(BUDGET), threads };
-        match capsule.shrink(&how, SHORT, stop) {
-            Ok(shrunk) => {
-                left -= shrunk.as_ref().map_or(0, |shrunk| shrunk.spent).min(left);
-                group.shrunk = shrunk.as_ref().map(told);
-            }
-            Err(error) => trouble = trouble.or_else(|| Some(error.to_string())),
-        }
-    }
-    trouble
+) -> std::io::Result<()> {
+    let file =
+        group.capsule.clone().filter(|_| !group.is_unmet_expectation() && !stop.load(Ordering::Relaxed));
+    let capsule = file.as_ref().and_then(|file| Capsule::read(Path::new(file), program, systems).ok());
+    let Some(capsule) = capsule.filter(|capsule| capsule.from.is_none()) else { return Ok(()) };
+    let budget = if is_worst { FOR_THE_WORST } else { FOR_THE_WORST / OTHERS };
+    let budget =
+        if capsule.plan.system.name == PROGRAM { (budget / PROGRAMS).max(MIN_BUDGET) } else { budget };
+    group.shrunk = capsule.shrink(&How { budget, threads }, SHORT, stop)?.as_ref().map(told);
+    Ok(())
 }
 
 /// Returns true if the run became smaller.

@@ -360,7 +360,8 @@ fn a_campaign_that_is_killed_leaves_whole_capsules_and_a_journal() {
     let args = [&fixed, &["--bug", "commits-older-term", "--seeds", "0..0xffffffffffffffff"][..]].concat();
     let mut child = Running(process(&args).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
     let mut lines = BufReader::new(child.0.stderr.take().unwrap()).lines();
-    assert!(lines.nth(1).unwrap().unwrap().ends_with("after 2 s"));
+    let found = lines.find_map(|line| Some(line.unwrap().split_once(", saved as ")?.1.to_owned()));
+    assert!(Path::new(&found.unwrap()).is_file(), "a failure is shown while the campaign runs");
     drop(child);
     let found = capsules(&reports);
     assert!(!found.is_empty() && found.iter().all(|capsule| capsule.found().is_some()));

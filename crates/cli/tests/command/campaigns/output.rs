@@ -70,8 +70,8 @@ fn the_line_above_the_table_names_the_run_that_it_shows() {
     let folder = folder("output-origin");
     for (more, origin, last_step) in [
         (" --no-shrink", "Seed 152. Steps of the original run:", "327"),
-        ("", "Seed 152, shrunk from 327 steps to 15. Steps of the shrunk run:", "15"),
-        (" --no-shrink", "Seed 152. Steps of the saved capsule:", "15"),
+        ("", "Seed 152, shrunk from 327 steps to 13. Steps of the shrunk run:", "13"),
+        (" --no-shrink", "Seed 152. Steps of the saved capsule:", "13"),
     ] {
         let text = fuzz(&folder, &format!("campaign/small --seeds 152..152 --bug forgets-vote{more}"), 1);
         assert!(text.contains(&format!("\n  {origin}\n  step ")), "{origin}: {text}");
