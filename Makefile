@@ -3,8 +3,8 @@ WHITEWATER := cargo run --release --package whitewater-cli --bin whitewater --
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The command that `cargo test` builds. Every step selects the same packages, so that nothing is built twice.
 TESTED := $(TARGET)/debug/whitewater
-CARGO_TEST := env CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),0) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/.ci/rustc-tests' \
-	cargo test --workspace --exclude api-check
+TEST_BUILD := env CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),0) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/.ci/rustc-tests'
+CARGO_TEST := $(TEST_BUILD) cargo test --workspace --exclude api-check
 # Some tests wait for a timeout, so one thread per core would leave cores idle.
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 STEP := @.ci/step
@@ -16,8 +16,8 @@ FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
-.PHONY: help run test test-all test-variants test-libraries test-browser test-languages test-machines packages api lint
-.PHONY: doc fuzz fast zoo paper samples bench bench-instructions
+.PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
+.PHONY: test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-instructions
 help:
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST)
 run: ## run every scenario
@@ -26,17 +26,19 @@ test: ## format, all Rust tests, many seeds of every scenario, and every planted
 	@rm -rf $(TARGET)/ci
 	$(STEP) format cargo fmt --all --check
 	$(STEP) build $(CARGO_TEST) --no-run
-	$(STEP) tests $(CARGO_TEST) --no-fail-fast
+	@.ci/beside test-campaigns .ci/step tests $(CARGO_TEST) --no-fail-fast
+	@.ci/summary
+test-campaigns:
 	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3
-	@.ci/summary
 # `packages` comes last, because it replaces the tested command with an unoptimised one.
-test-all: test lint api test-variants test-libraries test-browser test-languages test-machines bench-instructions packages ## everything that CI runs
+test-all: test lint api test-variants test-noraft ## everything that CI runs
+	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-languages test-machines packages
 	@.ci/summary
 lint: ## clippy on all code, feature-gated adapters included, and shellcheck
-	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) \
+	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
-	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json
 api: ## documentation warnings, and the public API against the released one; API=--write records a release
 	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
 		cargo doc --workspace --lib --no-deps $(LIBRARIES)
@@ -44,16 +46,17 @@ api: ## documentation warnings, and the public API against the released one; API
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
 	$(STEP) variants env VARIANT_SEEDS=$(or $(VARIANT_SEEDS),8) $(CARGO_TEST) --test worlds correct_variants
-test-libraries: ## the adapters for other Rust libraries, and what was found in them
+test-noraft: ## every scenario on another Raft
 	$(CARGO_TEST) --no-run --quiet
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
+test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
 	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-cli $(LIBRARIES) \
 		--test raftbare --test raft_rs --test published --test untamed
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
-test-languages: ## the clients for other languages, and the Rafts of etcd and dqlite
-	$(STEP) languages crates/systems/languages/test $(abspath $(TESTED))
+test-languages: ## the clients for other languages, and the Raft libraries written in them
+	$(STEP) languages $(TEST_BUILD) crates/systems/languages/test $(abspath $(TESTED))
 test-machines: ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
 packages: ## the command and a new crate as users get them: from the packages, and from a Git repository
@@ -81,7 +84,10 @@ samples: ## the pages and exports that the README shows
 paper: ## draw the paper's figure 16 again, and write the report
 	cargo run --release --package whitewater-cli --example paper
 bench: ## measure what a found bug costs and what a run depends on, and write the report
-	cargo bench --package whitewater-systems --features raft-rs --bench speed -- --report-dir $(CURDIR)/reports \
+	cargo bench --package whitewater-systems --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
 		"$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
+bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
+	cargo build --release --package whitewater-cli
+	python3 crates/systems/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md
 bench-instructions: ## instructions an event, against those that were committed; valgrind counts them
 	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-systems --bench instructions

@@ -370,9 +370,11 @@ fn ask_about_runs(lies: u64, seeds: u64) {
 
 #[test]
 fn nothing_breaks_over_what_a_liar_says() {
-    for lies in [0, 1, 5, 30, 200] {
-        ask_about_runs(lies, 30);
-    }
+    std::thread::scope(|scope| {
+        for lies in [0, 1, 5, 30, 200] {
+            scope.spawn(move || ask_about_runs(lies, 30));
+        }
+    });
 }
 
 #[test]

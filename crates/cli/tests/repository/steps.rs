@@ -25,3 +25,14 @@ fn skips_are_named_and_only_listed_ones_pass_in_ci() {
         assert!(passed == passes && line.contains(last), "{script}: {line}");
     }
 }
+
+#[test]
+fn a_failure_on_either_side_of_beside_fails() {
+    let passes = |target: &str, command: &str| {
+        let mut beside = Command::new(".ci/beside");
+        beside.args([target, command]).current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
+        beside.output().expect("bash and make are installed").status.success()
+    };
+    let results = [passes("help", "true"), passes("help", "false"), passes("no-such-target", "true")];
+    assert_eq!(results, [true, false, false]);
+}
