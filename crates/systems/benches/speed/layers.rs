@@ -49,3 +49,31 @@ pub(crate) fn peers() -> Table {
     }
     table
 }
+
+/// CPU time per committed entry, for noraft on this simulator and on turmoil.
+#[cfg(feature = "bench-turmoil")]
+pub(crate) fn simulators() -> Table {
+    const SECONDS: u64 = 60;
+    let mut rows = Vec::new();
+    for rate in [50, 500] {
+        let plan = Water { system: "noraft", rate: rate.into(), seconds: SECONDS, ..QUIET }.plan(1);
+        let mut runner = runner("noraft");
+        let ours = move || held(runner.as_mut(), plan.clone(), &WATCHED).commits;
+        rows.push(Row::new(format!("Whitewater, {rate} requests/s"), ours));
+        let theirs = move || crate::turmoil_cluster::commits(SECONDS, rate);
+        rows.push(Row::new(format!("turmoil, {rate} requests/s"), theirs));
+    }
+    let figures = interleave(&mut rows, 3);
+    let about = "Five noraft nodes for 60 simulated seconds, best of 3 rounds. The work differs. Whitewater also \
+                 simulates disks, message loss, client sessions and a state machine, and checks every step. \
+                 turmoil 0.7 runs a tokio runtime per host and advances each in ticks of 1 ms, so its cost \
+                 depends mostly on simulated time. In return it can run any tokio program, not only a Raft.";
+    let mut table =
+        Table::new("Compared with turmoil", about, &["simulator", "commits", "µs/commit", "relative"]);
+    for (place, (row, figure)) in rows.iter().zip(&figures).enumerate() {
+        let times = figure.per_event() / figures[place / 2 * 2].per_event();
+        let cells = [figure.events.to_string(), number(figure.per_event() / 1e3), format!("{times:.2}")];
+        table.add([row.name.clone()].into_iter().chain(cells));
+    }
+    table
+}

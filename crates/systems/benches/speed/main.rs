@@ -5,12 +5,13 @@
 //! | CPU time for each find of a planted bug | `finds` |
 //! | seeds a second | `campaign` |
 //! | the parts of the simulator, and other people's Raft | `layers` |
+//! | the same Raft on another simulator | `turmoil_cluster` |
 //! | one dial turned at a time | `growth` |
 //! | bytes and allocations | `memory` |
 //! | the scenarios that are measured | `plans` |
 //! | timing side by side | `rows` |
 //! | how it is shown | `page`, `table`, `plot` |
-//! | fixed sections of the page | `method.md`, `builds.md`, `languages.md` |
+//! | fixed sections of the page | `method.md`, `builds.md` |
 //!
 //! `make bench` runs it and writes `reports/performance.md`.
 
@@ -30,6 +31,8 @@ mod plans;
 mod plot;
 mod rows;
 mod table;
+#[cfg(feature = "bench-turmoil")]
+mod turmoil_cluster;
 
 use crate::campaign::{Pace, built_in};
 use crate::finds::{Figure8, Finds};
@@ -50,6 +53,8 @@ fn main() {
     add(campaign::table(&[("campaign/default", &default), ("campaign/night", &night)]));
     add(layers());
     add(peers());
+    #[cfg(feature = "bench-turmoil")]
+    add(layers::simulators());
     let growth = [growth::nodes(), growth::log(), growth::rate(), growth::faults()];
     growth.iter().map(Growth::table).for_each(&mut add);
     add(memory::table());

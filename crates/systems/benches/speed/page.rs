@@ -52,5 +52,5 @@ pub(crate) fn page(summary: &str, about: &[String], tables: &[Table]) -> String 
     page += "![Relative cost per event as each parameter grows](performance.svg)\n\n";
     page += include_str!("method.md");
     page.extend(tables.iter().map(Table::markdown));
-    page + &instructions().markdown() + include_str!("languages.md") + include_str!("builds.md")
+    page + &instructions().markdown() + include_str!("builds.md")
 }

@@ -1,0 +1,150 @@
+"""Measures whole commands: `fuzz` with shrinking, and the speed of external programs.
+
+    python3 commands.py WHITEWATER [--languages FOLDER] [--every N] [--only PART] [--report FILE]
+
+Prints one line per measurement. To compare two releases, run it on each, with that release's `languages` folder.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import math
+import resource
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any, NamedTuple
+
+SYSTEMS = Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(SYSTEMS / "languages" / "python"))
+from test_mistakes import MISTAKES
+
+# The zoo, on which the shrinker was tuned, uses seeds up to 20,000.
+FIRST_SEED = 500_001
+SEEDS = 200
+PROGRAM_SEEDS = 40
+SPEED_SEEDS = {"C": 2_000, "Go": 2_000, "Python": 200}
+GO_BUGS = {
+    "the log is not compared in an election": ("isFree && isUpToDate", "isFree && (isUpToDate || true)"),
+    "the vote is not stored": ("Record{Term: term, Vote: vote}", "Record{Term: term}"),
+}
+
+
+class Result(NamedTuple):
+    """One campaign, and the size of its worst failure after shrinking."""
+
+    name: str
+    seconds: float
+    before: int
+    steps: int
+    faults: int
+    nodes: int
+
+
+def fuzz(whitewater: Path, campaign: str, seeds: int, *arguments: str) -> tuple[float, Any]:
+    """Returns the CPU time of a campaign, including that of its programs, and its report."""
+    with tempfile.TemporaryDirectory() as folder:
+        command = [str(whitewater), "fuzz", f"campaign/{campaign}", "--format", "json", "-q", *arguments]
+        command += ["--seeds", f"{FIRST_SEED}..{FIRST_SEED + seeds - 1}"]
+        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        output = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, check=False).stdout
+        after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, json.loads(output)
+
+
+def shrink(whitewater: Path, name: str, campaign: str, seeds: int, *arguments: str) -> list[Result]:
+    """Returns nothing if no run fails."""
+    seconds, report = fuzz(whitewater, campaign, seeds, *arguments)
+    kinds = [kind for kind in report["kinds"] if kind.get("shrunk")]
+    if not kinds:
+        return []
+    worst = min(kinds, key=lambda kind: (kind["property"] == "progress", kind["class"] != "outcome", kind["step"]))
+    size = worst["shrunk"]["to"]
+    result = Result(name, seconds, worst["shrunk"]["from"]["steps"], size["steps"], size["faults"], size["nodes"])
+    print(json.dumps(result._asdict()), flush=True)
+    return [result]
+
+
+def built_in(whitewater: Path, every: int) -> list[Result]:
+    zoo = json.loads((SYSTEMS.parent.parent / "reports" / "zoo.json").read_text(encoding="utf-8"))
+    # `liveness` is judged over all seeds, and the campaign `combined` is newer than some releases.
+    bugs = [bug for bug in zoo["bugs"] if bug["bug"] and bug["campaign"] not in ("liveness", "combined")]
+    runs = (shrink(whitewater, bug["bug"], bug["campaign"], SEEDS, "--bug", bug["bug"]) for bug in bugs[::every])
+    return [result for run in runs for result in run]
+
+
+def build(languages: Path, language: str, folder: Path, edit: tuple[str, str] = ("", "")) -> str:
+    """Builds a language's example with one text replaced, and returns its command."""
+    copy = Path(tempfile.mkdtemp(dir=folder), "source")
+    shutil.copytree(languages / language.lower(), copy)
+    source = copy / {"C": "example.c", "Go": "example/main.go", "Python": "raft.py"}[language]
+    text = source.read_text(encoding="utf-8")
+    if edit[0] not in text:
+        raise SystemExit(f"{source.name} no longer contains {edit[0]!r}")
+    source.write_text(text.replace(*edit), encoding="utf-8")
+    if language == "Python":
+        return f'"{sys.executable}" "{source}"'
+    compiler = ["cc", "-O2", "-o", "program", source.name] if language == "C" else ["go", "build", "-o", "program"]
+    subprocess.run(compiler, cwd=source.parent, check=True)
+    return f'"{source.parent / "program"}"'
+
+
+def programs(whitewater: Path, languages: Path, folder: Path, language: str) -> list[Result]:
+    bugs = [(name, edit, tuple[str, ...]()) for name, edit in GO_BUGS.items()]
+    if language == "Python":
+        bugs = [(bug.name, (bug.right, bug.wrong), bug.options) for bug in MISTAKES]
+    results = []
+    for name, edit, options in bugs:
+        program = build(languages, language, folder, edit)
+        results += shrink(whitewater, name, "small", PROGRAM_SEEDS, "--program", program, *options)
+    return results
+
+
+def speed(whitewater: Path, languages: Path, folder: Path, language: str) -> str:
+    seeds = SPEED_SEEDS[language]
+    seconds, report = fuzz(whitewater, "small", seeds, "--program", build(languages, language, folder))
+    if report["exit"] != 0:
+        raise SystemExit(f"the {language} example failed")
+    print(json.dumps({"name": language, "seeds_per_second": seeds / seconds}), flush=True)
+    return f"| {language} example | {seeds:,} | {seeds / seconds:,.0f} |\n"
+
+
+def summary(system: str, results: list[Result]) -> str:
+    def spread(values: list[int]) -> str:
+        ranked = sorted(values)
+        return " / ".join(f"{ranked[math.ceil(len(ranked) * share) - 1]:,}" for share in (0.5, 0.9))
+
+    seconds = statistics.geometric_mean(result.seconds for result in results)
+    sizes = (spread([getattr(result, field) for result in results]) for field in Result._fields[2:])
+    return f"| {system} | {len(results)} | {seconds:.2f} | {' | '.join(sizes)} |\n"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("whitewater", type=Path)
+    parser.add_argument("--languages", type=Path, default=SYSTEMS / "languages")
+    parser.add_argument("--every", type=int, default=3, help="measure every Nth bug of the zoo")
+    parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed"])
+    parser.add_argument("--report", type=Path, help="write the tables to this file")
+    arguments = parser.parse_args()
+    whitewater, languages, shrinking, speeds = arguments.whitewater.resolve(), arguments.languages, "", ""
+    with tempfile.TemporaryDirectory() as folder:
+        if arguments.only in (None, "built-in"):
+            shrinking += summary("built-in Raft", built_in(whitewater, arguments.every))
+        for language in ("Python", "Go"):
+            if arguments.only in (None, language):
+                shrinking += summary(f"{language} example", programs(whitewater, languages, Path(folder), language))
+        if arguments.only in (None, "speed"):
+            speeds = "".join(speed(whitewater, languages, Path(folder), language) for language in SPEED_SEEDS)
+    print(shrinking + speeds, end="")
+    if arguments.report:
+        template = (SYSTEMS / "benches" / "commands.md").read_text(encoding="utf-8")
+        arguments.report.write_text(template.format(shrinking=shrinking, speeds=speeds), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()

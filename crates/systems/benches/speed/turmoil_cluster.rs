@@ -1,0 +1,97 @@
+//! The same Raft library and workload on turmoil, for comparison. It has no disks, state machine or checks.
+
+use noraft::{Action, ClusterConfig, Log, LogEntries, LogPosition, Message, Node, NodeId, Role, Term};
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, sleep_until};
+use turmoil::net::UdpSocket;
+use whitewater_sim::chance::mix;
+
+const NODES: u64 = 5;
+const PORT: u16 = 7000;
+const HEARTBEAT: Duration = Duration::from_millis(50);
+
+/// What the hosts share. A datagram carries the position of its message, and an empty one is a client request.
+#[derive(Default)]
+struct Shared {
+    messages: RefCell<Vec<Message>>,
+    leader: Cell<u64>,
+    committed: Cell<u64>,
+}
+
+/// Simulates the cluster for `seconds`, with `rate` requests per second. Returns the number of committed entries.
+pub(crate) fn commits(seconds: u64, rate: u32) -> u64 {
+    let mut sim = turmoil::Builder::new()
+        .simulation_duration(Duration::from_secs(seconds + 1))
+        .min_message_latency(Duration::from_millis(1))
+        .max_message_latency(Duration::from_millis(10))
+        .rng_seed(1)
+        .build();
+    let shared = Rc::new(Shared::default());
+    for id in 0..NODES {
+        let shared = Rc::clone(&shared);
+        sim.host(format!("n{id}"), move || serve(id, Rc::clone(&shared)));
+    }
+    let observed = Rc::clone(&shared);
+    sim.client("client", async move {
+        let (socket, hosts) = (UdpSocket::bind(("0.0.0.0", PORT)).await?, hosts());
+        for _ in 0..seconds * u64::from(rate) {
+            socket.send_to(&[], hosts[observed.leader.get() as usize]).await?;
+            sleep(Duration::from_secs(1) / rate).await;
+        }
+        Ok(())
+    });
+    sim.run().expect("the client finishes in time");
+    shared.committed.get()
+}
+
+fn hosts() -> Vec<(std::net::IpAddr, u16)> {
+    (0..NODES).map(|id| (turmoil::lookup(format!("n{id}")), PORT)).collect()
+}
+
+async fn serve(id: u64, shared: Rc<Shared>) -> turmoil::Result {
+    let (socket, hosts) = (UdpSocket::bind(("0.0.0.0", PORT)).await?, hosts());
+    let mut config = ClusterConfig::new();
+    config.voters.extend((0..NODES).map(NodeId::new));
+    let log = Log::new(config, LogEntries::new(LogPosition::ZERO));
+    let mut node = Node::restart(NodeId::new(id), Term::ZERO, None, log);
+    let (mut deadline, mut datagram) = (Instant::now(), [0; 8]);
+    loop {
+        while let Some(action) = node.actions_mut().next() {
+            let (peers, message): (Vec<NodeId>, _) = match action {
+                Action::BroadcastMessage(message) => (node.peers().collect(), message),
+                Action::SendMessage(to, message) => (vec![to], message),
+                Action::SetElectionTimeout => {
+                    let random = Duration::from_millis(150 + mix(id, node.current_term().get()) % 150);
+                    deadline = Instant::now() + if node.role() == Role::Leader { HEARTBEAT } else { random };
+                    continue;
+                }
+                Action::SaveCurrentTerm
+                | Action::SaveVotedFor
+                | Action::AppendLogEntries(_)
+                | Action::InstallSnapshot(_) => continue,
+            };
+            let position = shared.messages.borrow().len() as u64;
+            shared.messages.borrow_mut().push(message);
+            for peer in peers.into_iter().filter(|peer| peer.get() != id) {
+                socket.send_to(&position.to_le_bytes(), hosts[peer.get() as usize]).await?;
+            }
+        }
+        if node.role() == Role::Leader {
+            shared.leader.set(id);
+            shared.committed.set(node.commit_index().get());
+        }
+        tokio::select! {
+            biased;
+            () = sleep_until(deadline) => node.handle_election_timeout(),
+            received = socket.recv_from(&mut datagram) => match received?.0 {
+                0 => _ = node.propose_command(),
+                _ => {
+                    let message = &shared.messages.borrow()[u64::from_le_bytes(datagram) as usize];
+                    node.handle_message(message).expect("the message is from a peer");
+                }
+            },
+        }
+    }
+}
