@@ -1,4 +1,14 @@
-"""Runs PySyncObj, unmodified, on Whitewater's network, disk and clock."""
+"""Runs PySyncObj, unmodified, on Whitewater's network, disk and clock.
+
+Every message is delivered in the library's own encoding, and state is reported as the library holds it. The
+differences from a deployment are these, and those in `storage.py`:
+
+- Peers always appear connected. The library therefore keeps sending to an unreachable peer, and an isolated node
+  keeps starting elections, as it does until a connection times out.
+- A node ticks after every message, whereas the library's thread first handles all that have arrived.
+- An exception ends the run, whereas that thread logs it and continues.
+- Reads go through the log. The library's local reads can be stale by design.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +34,7 @@ from pysyncobj.node import Node as Peer
 from pysyncobj.transport import Transport
 from whitewater import Role, play
 
-from storage import INDEX_OFFSET, Storage
+from storage import DUMP, INDEX_OFFSET, Storage
 
 ROLES: tuple[Role, ...] = ("follower", "candidate", "leader")
 MIN_BATCH_BYTES = 40
@@ -60,7 +70,7 @@ class PySyncObj(simulated.SimulatedNode):
             raftMaxTimeout=max(longest, shortest * 1.001),
             connectionTimeout=2 * longest,
             appendEntriesPeriod=min(self.heartbeat / simulated.SECOND, shortest / 3.1),
-            fullDumpFile="dump",
+            fullDumpFile=DUMP,
             serializer=self.storage.serialize,
             deserializer=self.storage.deserialize,
         )
@@ -122,7 +132,11 @@ class PySyncObj(simulated.SimulatedNode):
         return True
 
     def describe(self, message: dict[str, Any]) -> tuple[str, dict[str, Any]]:
-        """Returns a message's kind and the fields that the checks read."""
+        """Returns a message's kind and the fields that the checks read.
+
+        `next_node_idx` answers both entries and snapshots. It has no term, so the term in a trace is the sender's,
+        which the receiver does not see. `install_snapshot` includes the empty message that `transmit` describes.
+        """
         kind = message["type"]
         if kind == "request_vote":
             return kind, {}

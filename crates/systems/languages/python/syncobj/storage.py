@@ -2,6 +2,9 @@
 
 The library does not call fsync while it runs, so its files survive a killed process but not a power failure.
 To model the former, `flush` makes all changes durable before a node sends, applies or ends a step.
+
+They form one atomic record, so a kill between two file operations is not tested. In particular, `FileJournal` trims
+itself by clearing the file and appending the remaining entries again, and a kill in between would lose them.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ from whitewater import Entry, Node, Snapshot
 
 INDEX_OFFSET = 1
 """Every node creates a no-op of term 0 at index 1, so the first replicated entry has index 2."""
+DUMP = "dump"
 REGULAR, NO_OP = b"\x00", b"\x01"
 METHOD_ID = 0
 """The library's number for the only replicated method."""
@@ -58,24 +62,31 @@ class Storage(MemoryJournal):
         self.changed_from: int | None = None
         """The lowest journal index that has changed since the last `flush`."""
         super().setCurrentTerm(node.term, node.vote)
-        log = enumerate(node.log[1:], node.snapshot.last_index + 1)
-        for index, entry in [*sorted(node.retained_entries.items()), *log]:
+        log = list(enumerate(node.log[1:], node.snapshot.last_index + 1))
+        retained = node.retained_entries
+        if log and not self.exists(DUMP):
+            # A scenario's initial log lacks the library's first entry, which only a dump can replace.
+            retained = {INDEX_OFFSET: Entry(0)}
+        for index, entry in [*sorted(retained.items()), *log]:
             super().add(*encode(index, entry))
 
     def flush(self) -> None:
         """Writes all changes as one record, and syncs it."""
         if self.changed_from is None and not self.pending:
             return
-        covered = self.node.snapshot.last_index
         if self.changed_from is not None:
-            first = max(self.changed_from, covered + 1)
+            first = max(self.changed_from, self.node.snapshot.last_index + 1)
             self.pending.update(first=first, entries=[decode(entry) for entry in self[self._position(first) :]])
-        retained = {entry[1]: decode(entry) for entry in self[: self._position(covered + 1)]}
+        retained = self._retained()
         if retained != self.node.retained_entries:
             self.pending["retained"] = self.node.retained_entries = retained
         self.node.write(**self.pending)
         self.node.sync()
         self.pending, self.changed_from = {}, None
+
+    def _retained(self) -> dict[int, Entry]:
+        """The journal's entries that the snapshot covers."""
+        return {entry[1]: decode(entry) for entry in self[: self._position(self.node.snapshot.last_index + 1)]}
 
     def _position(self, index: int) -> int:
         return max(0, index - int(self[0][1])) if len(self) else 0
@@ -103,7 +114,9 @@ class Storage(MemoryJournal):
 
     def deleteEntriesTo(self, position: int) -> None:
         super().deleteEntriesTo(position)
-        self._changed(self[-1][1] + 1 if len(self) else 0)
+        self.pending["retained"] = self.node.retained_entries = self._retained()
+        if not len(self):
+            self._changed(0)
 
     def setCurrentTerm(self, term: int, vote: int | None) -> None:
         super().setCurrentTerm(term, vote)
@@ -143,7 +156,7 @@ class Storage(MemoryJournal):
         self.open(name, "wb").write(json.dumps(dump).encode())
 
     def deserialize(self, name: str) -> tuple[JournalEntry, JournalEntry, object]:
-        _state, index, last, previous = json.loads(self.values[name])
-        self.node.restore(self.node.snapshot)
+        state, index, last, previous = json.loads(self.values[name])
+        self.node.restore(Snapshot(index, Entry(*last).term, state))
         # The library reads the third item, the members, only with `dynamicMembershipChange`.
         return encode(index, Entry(*last)), encode(index - 1, Entry(*previous)), None
