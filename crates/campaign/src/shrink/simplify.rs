@@ -1,6 +1,6 @@
 //! Simplifies a plan: fewer nodes, single targets, shorter and rounder times, and default values for everything else.
 
-use crate::shrink::candidate::luck;
+use crate::shrink::candidate::{is_fault, luck};
 use crate::shrink::scripted::{calm, smooth, time_of};
 use crate::shrink::{MS, Shrinker};
 use std::collections::BTreeSet;
@@ -60,6 +60,7 @@ impl Shrinker<'_> {
             self.leave_out(1, false);
             self.beat_less();
             self.hasten();
+            self.end_later();
             self.end_sooner();
             if self.goal.is_stall() {
                 self.nothing_comes();
@@ -89,6 +90,22 @@ impl Shrinker<'_> {
     pub(super) fn hasten(&mut self) {
         let plan = self.now.plan.clone();
         self.take(&mut EIGHTHS.into_iter().map(|eighths| hastened(&plan, eighths)), self.now.cost);
+    }
+
+    /// Leaves out a fault that the next heartbeat can replace, such as a duplicate, if only the end of the run shows
+    /// the failure.
+    fn end_later(&mut self) {
+        if self.goal.is_stall() || !self.is_seen_at_end() {
+            return;
+        }
+        let plan = self.now.plan.clone();
+        let faults = (0..plan.timeline.len()).filter(|&place| is_fault(&plan.timeline[place]));
+        let mut ways = faults.map(|place| {
+            let mut longer = Plan { run_for: plan.run_for + plan.timing.heartbeat, ..plan.clone() };
+            longer.timeline.remove(place);
+            longer
+        });
+        self.take(&mut ways, self.now.cost);
     }
 
     /// Ends the run as early as possible, if only the end of the run shows the failure.
@@ -178,8 +195,11 @@ impl Shrinker<'_> {
     }
 }
 
+/// Makes a variation of a plan.
+type Variation = Box<dyn Fn(&Plan) -> Plan>;
+
 /// Changes that restore the original seed and the default timeouts and delays, in the order in which to try them.
-pub(super) fn usual_settings(seed: u64, is_stall: bool) -> [Box<dyn Fn(&Plan) -> Plan>; 4] {
+pub(super) fn usual_settings(seed: u64, is_stall: bool) -> [Variation; 4] {
     // In a stall, unusual timeouts may be the only fault.
     let timed = move |plan: &Plan, timing| Plan {
         timing: if is_stall { plan.timing } else { timing },
