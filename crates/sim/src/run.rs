@@ -427,7 +427,10 @@ impl<S: System> World<S> {
         let Failures { violation, stalled, mut expected, causes } =
             self.failures(panicked, exceeded.is_none(), exemptions);
         // A run that has failed already does not count as undecided.
-        let has_failed = exceeded.is_some() || expected.iter().any(|one| !one.held && !one.over_seeds);
+        // Neither does one whose known Log Order violation made the search necessary.
+        let is_known = causes.iter().any(|cause| cause.property() == Property::LogOrder);
+        let has_failed =
+            is_known || exceeded.is_some() || expected.iter().any(|one| !one.held && !one.over_seeds);
         expected.extend(judged.filter(|judged| judged.held || !has_failed));
         expected.extend(exceeded.map(never_ended));
         let environment = &self.environment;
