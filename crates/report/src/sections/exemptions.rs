@@ -5,10 +5,16 @@ use crate::text::styled::{Flow, Page, Style};
 use whitewater_check::exemptions::{Cause, Exemptions, KnownFailure, Waiver};
 use whitewater_check::property::{Class, Property};
 
-/// One sentence for each waiver and known failure that applies to a run.
+/// More known failures than this are only counted, so that they do not bury an explanation.
+const MAX_LISTED: usize = 3;
+
+/// One sentence for each waiver that applies to a run, and the known failures.
 #[must_use]
 pub fn notes(exemptions: &Exemptions) -> Vec<String> {
-    let known = exemptions.known_failures().iter().map(|known| known_note(known, "ignored"));
+    let known = match exemptions.known_failures() {
+        few if few.len() <= MAX_LISTED => few.iter().map(|known| known_note(known, "ignored")).collect(),
+        many => vec![format!("{} known failures are ignored; see --no-known-failures", many.len())],
+    };
     exemptions.waivers().iter().map(waiver_note).chain(known).collect()
 }
 
