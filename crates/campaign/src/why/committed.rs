@@ -372,6 +372,13 @@ impl Slice<'_> {
                 ),
             );
             self.accuse_at(place, "figure 2", text);
+        } else if kind == Kind::InstallSnapshot && differs && theirs.is_some() && !broken {
+            let (own, theirs) = (entry(index, held), in_place(index, theirs));
+            let text = format!(
+                "{node} commits its own {own}{} without verifying it; {leader} has {theirs}",
+                occasion(record)
+            );
+            self.accuse_at(place, "§7", (Topic::Commit, text));
         } else {
             let text =
                 (Topic::Commit, format!("{node} learns from {leader} that index {index} is committed"));

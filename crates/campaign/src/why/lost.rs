@@ -72,7 +72,9 @@ impl Slice<'_> {
     /// The process crashed and lost its memory. After a restart it has what its disk held.
     fn lost_in_crash(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment) {
         let film = self.film;
+        // A start step may wait for an fsync, and the log shows only when it has ended.
         let starts = film.reel(node).first(moment, |frame| frame.up);
+        let starts = starts.map(|start| start.max(film.end_of(film.at(node, start).step, node)));
         let back = starts.unwrap_or(film.moments().len().saturating_sub(1));
         if starts.is_some_and(|start| film.entry(node, index, start) == Some(held)) {
             return self.ask(Claim::Lost(node, index, back));
@@ -87,7 +89,7 @@ impl Slice<'_> {
         if let Some((place, _)) = wiped {
             self.disk_loss(node, place, until, &what);
         } else if film.stored(node, index, back) == Some(held) {
-            if let Some(start) = starts {
+            if let Some(start) = starts.filter(|start| film.event(node, *start).is_some()) {
                 let now = in_place(index, film.entry(node, index, start));
                 self.accuse(
                     node,
