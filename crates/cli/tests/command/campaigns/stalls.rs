@@ -108,7 +108,7 @@ fn the_membership_deadlock_of_noraft_is_found_shrunk_and_explained() {
     let output = whitewater(&[&campaign[..], &["--report-dir", text(&reports)]].concat());
     let said = stdout(&output);
     assert_eq!(output.status.code(), Some(3), "{said}");
-    for part in ["5 -> 2 nodes", "(voters {n2}), which removes it", "steps down", "still uses joint voters"] {
+    for part in ["5 -> 2 nodes", "(voters {n1}), which removes it", "steps down", "still uses joint voters"] {
         assert!(said.contains(part), "{part}: {said}");
     }
     // A wrapped event continues below its column.
