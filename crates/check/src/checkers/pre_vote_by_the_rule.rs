@@ -66,16 +66,15 @@ impl PreVoteByTheRule {
         let objection = |to| self.objection(at, now.term, log, to, hearing);
         let may_grant = asked_by.filter(|from| objection(*from).is_none()).map_or(0, NodeId::bit);
         self.may_grant[at.node.slot()] |= may_grant;
-        let Some(place) = self.granted.iter().position(|(granted, _)| granted.node == at.node) else {
-            return;
-        };
-        let (_, to) = self.granted.swap_remove(place);
-        findings.observe(Property::PreVoteByTheRule);
-        // An answer that comes in a later step than the request has waited for the disk. It was decided before.
-        let decided_before = asked_by != Some(to) && self.may_grant[at.node.slot()] & to.bit() != 0;
-        let objection = self.objection(at, now.term, log, to, hearing).filter(|_| !decided_before);
-        if let Some(evidence) = objection {
-            findings.report(Property::PreVoteByTheRule, at, || evidence.into());
+        while let Some(place) = self.granted.iter().position(|(granted, _)| granted.node == at.node) {
+            let (_, to) = self.granted.swap_remove(place);
+            findings.observe(Property::PreVoteByTheRule);
+            // A reply in a later step than its request has waited for the disk. It was decided before.
+            let decided_before = asked_by != Some(to) && self.may_grant[at.node.slot()] & to.bit() != 0;
+            let objection = self.objection(at, now.term, log, to, hearing).filter(|_| !decided_before);
+            if let Some(evidence) = objection {
+                findings.report(Property::PreVoteByTheRule, at, || evidence.into());
+            }
         }
     }
 

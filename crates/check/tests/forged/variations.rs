@@ -1,6 +1,6 @@
 //! Each accepted variation, beside the closest behaviour that is still a violation.
 
-use crate::bench::{Bench, acknowledge, entries, granted, request};
+use crate::bench::{Bench, acknowledge, append, entries, granted, request};
 use crate::members::{appends, changes, follow, led_by_n1, voters, with_learners};
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
 use whitewater_check::operation::Operation;
@@ -202,4 +202,35 @@ fn only_a_leader_may_append_while_it_handles_a_pre_vote() {
     };
     append(1).assert_clean();
     append(2).assert_only(Property::PreVoteChangesNothing);
+}
+
+fn pre_vote_reply(term: u64, is_granted: bool) -> MessageInfo {
+    MessageInfo { granted: Some(is_granted), ..named("PreVoteReply", term) }
+}
+
+#[test]
+fn each_pre_vote_of_a_step_is_checked_in_that_step() {
+    let grant_both = |is_behind: bool| {
+        let mut bench = Bench::new(3);
+        bench.log_durably(2, 1, &[(1, 0)]);
+        if is_behind {
+            bench.log_durably(1, 1, &[(1, 0)]);
+        }
+        for n in [2, 3] {
+            bench.send(n, 1, named("PreVote", 2));
+            bench.step(n);
+        }
+        bench.send(1, 2, pre_vote_reply(2, true));
+        bench.send(1, 3, pre_vote_reply(2, true));
+        bench.step(1);
+        bench
+    };
+    grant_both(true).assert_only(Property::PreVoteByTheRule);
+    let mut bench = grant_both(false);
+    bench.log_durably(1, 1, &[(1, 0)]);
+    let at = bench.at(1);
+    bench.checks.received(at, NodeId(2), &named("PreVote", 2));
+    bench.checks.sent(at, NodeId(2), &pre_vote_reply(2, false));
+    bench.checks.stepped(at, &bench.fakes[0]);
+    bench.assert_clean();
 }
