@@ -26,7 +26,7 @@ pub(super) struct Extensions {
     pub(super) assemblies: Vec<Assembly>,
     configurations: Configurations,
     transfers: CompletedTransfers,
-    pre_votes: PreVoteQuorum,
+    pub(super) pre_votes: PreVoteQuorum,
     claims: Vec<(At, Claim)>,
     /// Whether any checker needs [`Checks::delivered`].
     follows_messages: bool,

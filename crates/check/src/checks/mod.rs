@@ -190,6 +190,9 @@ impl Checks {
         self.findings.triage.received(at, brief.kind);
         self.features.stays_with_leader.received(at, from, brief, term);
         self.monotonicity.touch(at.node, from);
+        if brief.term > term {
+            self.extensions.pre_votes.received_higher_term(at.node, brief);
+        }
         if let Kind::Named(_) = brief.kind {
             let before = &self.nodes.last[at.node.slot()].look;
             self.features.received(at, from, brief, before, &self.logs[at.node.slot()]);

@@ -234,3 +234,22 @@ fn each_pre_vote_of_a_step_is_checked_in_that_step() {
     bench.checks.stepped(at, &bench.fakes[0]);
     bench.assert_clean();
 }
+
+#[test]
+fn a_pre_candidate_may_adopt_a_term_but_not_create_one() {
+    let enter_term_after = |message| {
+        let mut bench = Bench::new(3);
+        for message in [pre_vote_reply(0, false), message] {
+            bench.receive(1, 2, message);
+            bench.step(1);
+        }
+        let at = bench.at(1);
+        bench.checks.sent(at, NodeId(1), &named("PreVote", 2));
+        (bench.fake(1).role, bench.fake(1).term) = (Role::Candidate, 1);
+        bench.checks.stepped(at, &bench.fakes[0]);
+        bench
+    };
+    enter_term_after(request(1)).assert_clean();
+    enter_term_after(request(0)).assert_only(Property::PreVoteByTheRule);
+    enter_term_after(named("PreVote", 1)).assert_only(Property::PreVoteByTheRule);
+}

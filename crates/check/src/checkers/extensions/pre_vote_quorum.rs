@@ -18,6 +18,8 @@ use std::mem;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PreVoteQuorum {
     rounds: Vec<Round>,
+    /// For each node, the highest term that it could adopt from a message since it started.
+    offered: Vec<Term>,
     /// The nodes that have requested a pre-vote, as a set.
     users: u64,
     /// The nodes that may have decided on a request that they have not sent yet, as a set.
@@ -42,6 +44,8 @@ impl PreVoteQuorum {
     pub(crate) fn reset(&mut self, nodes: usize) {
         self.rounds.clear();
         self.rounds.resize(nodes, Round::default());
+        self.offered.clear();
+        self.offered.resize(nodes, 0);
         (self.users, self.deferring, self.targets, self.shows_grants) = (0, 0, 0, false);
     }
 
@@ -56,6 +60,20 @@ impl PreVoteQuorum {
 
     pub(crate) fn mark_target(&mut self, node: NodeId) {
         self.targets |= node.bit();
+    }
+
+    /// A node receives a message with a term above its own.
+    #[cold]
+    pub(crate) fn received_higher_term(&mut self, node: NodeId, message: &MessageInfo) {
+        // These may carry a term that no node has entered.
+        let is_proposed = match message.kind.name() {
+            "PreVote" => true,
+            "PreVoteReply" => message.granted == Some(true),
+            _ => false,
+        };
+        if !is_proposed {
+            self.offered[node.slot()] = self.offered[node.slot()].max(message.term);
+        }
     }
 
     /// A node in `term` is about to handle a reply.
@@ -81,7 +99,10 @@ impl PreVoteQuorum {
         let Round { requested, granted, reply } = mem::take(&mut self.rounds[at.node.slot()]);
         // The request may be for the term after the one that this step entered.
         self.rounds[at.node.slot()].requested = requested.filter(|step| *step == at.step);
-        if seen.now.role == Role::Follower {
+        // A node that adopts a term and then requests pre-votes is only a pre-candidate.
+        let is_pre_candidate =
+            !seen.leads() && requested == Some(at.step) && term <= self.offered[at.node.slot()];
+        if seen.now.role == Role::Follower || is_pre_candidate {
             return;
         }
         let is_target = self.targets & bit != 0;
@@ -113,5 +134,6 @@ impl PreVoteQuorum {
 
     pub(crate) fn crashed(&mut self, node: NodeId) {
         self.rounds[node.slot()] = Round::default();
+        self.offered[node.slot()] = 0;
     }
 }
