@@ -63,7 +63,7 @@ impl PreVoteByTheRule {
             let asked = &mut self.asked[at.node.slot()];
             *asked = asked.filter(|(_, before)| *before >= log).or(Some((at, log)));
         }
-        let objection = |to| self.objection(at, now.term, log, to, hearing);
+        let objection = |to| self.objection(at, now, log, to, hearing);
         let may_grant = asked_by.filter(|from| objection(*from).is_none()).map_or(0, NodeId::bit);
         self.may_grant[at.node.slot()] |= may_grant;
         while let Some(place) = self.granted.iter().position(|(granted, _)| granted.node == at.node) {
@@ -71,18 +71,18 @@ impl PreVoteByTheRule {
             findings.observe(Property::PreVoteByTheRule);
             // A reply in a later step than its request has waited for the disk. It was decided before.
             let decided_before = asked_by != Some(to) && self.may_grant[at.node.slot()] & to.bit() != 0;
-            let objection = self.objection(at, now.term, log, to, hearing).filter(|_| !decided_before);
+            let objection = self.objection(at, now, log, to, hearing).filter(|_| !decided_before);
             if let Some(evidence) = objection {
                 findings.report(Property::PreVoteByTheRule, at, || evidence.into());
             }
         }
     }
 
-    /// Why a node in this term and with this log must not grant the candidate a pre-vote, if it must not.
+    /// Why a node in this state and with this log must not grant the candidate a pre-vote, if it must not.
     fn objection(
         &self,
         at: At,
-        term: Term,
+        now: &Observation,
         log: (Term, Index),
         candidate: NodeId,
         hearing: &StaysWithLeader,
@@ -96,7 +96,7 @@ impl PreVoteByTheRule {
             return Some([Evidence::new(asked_at, asks), Evidence::new(at, grants)]);
         }
         let (heard_at, leader, term) =
-            hearing.hears(at, term).filter(|(_, leader, _)| *leader != candidate)?;
+            hearing.follows(at, now.term, now.role).filter(|(_, leader, _)| *leader != candidate)?;
         let grants = Statement::PreVotedSoon { candidate, after: at.time - heard_at.time };
         Some([Evidence::new(heard_at, Statement::Heard { leader, term }), Evidence::new(at, grants)])
     }

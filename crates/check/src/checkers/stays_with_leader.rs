@@ -9,7 +9,7 @@
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::observe::{Kind, MessageInfo};
+use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
 use crate::types::{At, Nanos, NodeId, Term};
 
@@ -31,6 +31,8 @@ pub(crate) type Heard = (At, NodeId, Term);
 struct Voter {
     /// The last message of a leader.
     heard: Option<Heard>,
+    /// Whether the node has replied to that leader since.
+    has_replied: bool,
     /// For how long the node hears a leader after a message, in virtual time. 0 if the world has not said it.
     patience: Nanos,
     /// Whether the node promises to stay with its leader.
@@ -85,6 +87,21 @@ impl StaysWithLeader {
         heard.filter(|(heard_at, _, of)| *of == term && at.time - heard_at.time < patience)
     }
 
+    /// Like [`StaysWithLeader::hears`], except for a candidate that has not replied. It shows no sign of
+    /// having handled the message, which may still be queued behind a lost one or an fsync.
+    pub(crate) fn follows(&self, at: At, term: Term, role: Role) -> Option<Heard> {
+        self.hears(at, term).filter(|_| role != Role::Candidate || self.voters[at.node.slot()].has_replied)
+    }
+
+    /// A node replies to an AppendEntries.
+    #[inline]
+    pub(crate) fn replied(&mut self, node: NodeId, to: NodeId) {
+        if self.is_in_use {
+            let voter = &mut self.voters[node.slot()];
+            voter.has_replied |= voter.heard.is_some_and(|(_, leader, _)| leader == to);
+        }
+    }
+
     /// A node is about to handle a message. It knows `term`.
     #[inline]
     pub(crate) fn received(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) {
@@ -99,7 +116,8 @@ impl StaysWithLeader {
         let leads = matches!(brief.kind, Kind::AppendEntries | Kind::InstallSnapshot)
             || voter.remembers && voter.has_strict_lease && brief.kind.name() == "Heartbeat";
         if leads && brief.term >= term {
-            self.voters[at.node.slot()].heard = Some((at, from, brief.term));
+            let voter = &mut self.voters[at.node.slot()];
+            (voter.heard, voter.has_replied) = (Some((at, from, brief.term)), false);
         } else if brief.kind == Kind::RequestVote {
             let is_told = self.told.iter().any(|(node, of)| *node == from && brief.term == of + 1);
             // A candidate of the leader's own term may get again what it got before the election was decided.

@@ -262,7 +262,7 @@ impl Checks {
         if seen.now.term <= seen.before.term || self.nodes.up & at.node.bit() == 0 {
             return;
         }
-        let leader = self.features.stays_with_leader.hears(at, seen.before.term);
+        let leader = self.features.stays_with_leader.follows(at, seen.before.term, seen.before.role);
         extensions.pre_votes.entered_term(seen, findings.triage.handled(at), leader, quorums, findings);
         if quorums.change && seen.now.role == Role::Candidate {
             let log = &self.logs[at.node.slot()].memory;

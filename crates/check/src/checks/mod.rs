@@ -165,7 +165,8 @@ impl Checks {
                 self.features.sent(at, to, brief);
                 self.extensions.sent_named(at, to, brief.kind);
             }
-            Kind::AppendEntriesReply | Kind::InstallSnapshot | Kind::Other => {}
+            Kind::AppendEntriesReply => self.features.stays_with_leader.replied(at.node, to),
+            Kind::InstallSnapshot | Kind::Other => {}
         }
     }
 

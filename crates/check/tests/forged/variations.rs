@@ -253,3 +253,41 @@ fn a_pre_candidate_may_adopt_a_term_but_not_create_one() {
     enter_term_after(request(0)).assert_only(Property::PreVoteByTheRule);
     enter_term_after(named("PreVote", 1)).assert_only(Property::PreVoteByTheRule);
 }
+
+#[test]
+fn a_pre_candidate_hears_a_leader_only_once_it_replies() {
+    let after_append = |role, replies: bool| {
+        let mut bench = Bench::new(3);
+        bench.checks.hears_leaders_for(NodeId(0), u64::MAX);
+        bench.disk(1, 1, None);
+        bench.role(1, role, 1);
+        bench.send(1, 3, named("PreVote", 2));
+        bench.step(1);
+        bench.receive(1, 2, append(1, 0, 0));
+        if replies {
+            bench.send(1, 2, acknowledge(1, 0));
+        }
+        bench.step(1);
+        bench
+    };
+    let grant: fn(&mut Bench) = |bench| {
+        bench.send(1, 3, pre_vote_reply(2, true));
+        bench.step(1);
+    };
+    let start_election: fn(&mut Bench) = |bench| {
+        let at = bench.at(1);
+        bench.checks.received(at, NodeId(2), &pre_vote_reply(2, true));
+        (bench.fake(1).role, bench.fake(1).term) = (Role::Candidate, 2);
+        bench.checks.stepped(at, &bench.fakes[0]);
+    };
+    for action in [grant, start_election] {
+        let run = |role, replies| {
+            let mut bench = after_append(role, replies);
+            action(&mut bench);
+            bench
+        };
+        run(Role::Candidate, false).assert_clean();
+        run(Role::Candidate, true).assert_only(Property::PreVoteByTheRule);
+        run(Role::Follower, false).assert_only(Property::PreVoteByTheRule);
+    }
+}
