@@ -4,6 +4,8 @@
 //! count, because some libraries store the leader there. Such a library may also grant a late request of the leader. So
 //! a vote for the node that already leads the term is not a violation: it elects no second leader.
 //!
+//! A candidate that is not a voter need not vote for itself.
+//!
 //! Erasing a granted vote from the disk is a violation too, because it frees the node to vote again.
 
 use crate::finding::Findings;

@@ -179,8 +179,21 @@ impl Checks {
         }
         let votes = &self.one_vote_a_term;
         self.coverage.sent_in_election(at, to, brief, || votes.voted(at.node, brief.term));
+        if brief.kind == Kind::RequestVote && self.has_no_own_vote(at.node, brief.term) {
+            return;
+        }
         let leader = || self.election_safety.leader_of(brief.term);
         self.one_vote_a_term.sent(at, to, brief, leader, &mut self.findings);
+    }
+
+    /// Returns true if a candidate is not a voter in its own configuration, and has not persisted a vote for
+    /// itself.
+    fn has_no_own_vote(&self, node: NodeId, term: Term) -> bool {
+        let members = self.quorums.of(node);
+        // Without voters, the node's configuration is unknown.
+        members.voters != 0
+            && (members.voters | members.outgoing) & node.bit() == 0
+            && self.persist_before_send.durable_vote(node, term) != Some(node)
     }
 
     /// A node is about to handle a message. Called at the start of the step.

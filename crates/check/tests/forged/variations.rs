@@ -291,3 +291,21 @@ fn a_pre_candidate_hears_a_leader_only_once_it_replies() {
         run(Role::Follower, false).assert_only(Property::PreVoteByTheRule);
     }
 }
+
+#[test]
+fn a_candidate_that_is_not_a_voter_need_not_vote_for_itself() {
+    let vote_for_another = |members: &[u8], own_vote| {
+        let mut bench = led_by_n1();
+        changes(&mut bench, 1, voters(members));
+        follow(&mut bench, 1, &[3]);
+        bench.disk(3, 2, own_vote);
+        bench.send(3, 2, request(2));
+        bench.role(3, Role::Candidate, 2);
+        bench.disk(3, 2, Some(2));
+        bench.send(3, 2, granted(2, true));
+        bench
+    };
+    vote_for_another(&[1, 2], None).assert_clean();
+    vote_for_another(&[1, 2], Some(3)).assert_only(Property::OneVoteATerm);
+    vote_for_another(&[1, 3], None).assert_only(Property::OneVoteATerm);
+}
