@@ -41,7 +41,9 @@ impl CommitDurability {
         let holders = holders(logs, commit.index, commit.id);
         // A leader that commits its own removal steps down in the same step.
         let led = seen.leads() || (seen.before.role, seen.before.term) == (Role::Leader, seen.now.term);
-        if quorums.commit(seen.at.node, led, holders) {
+        if quorums.commit(seen.at.node, led, holders)
+            || quorums.commit_alone(seen.at.node, commit.index, holders)
+        {
             if commit.news != News::Stray {
                 (self.counted, self.at) = (commit.index, seen.at);
             }

@@ -15,6 +15,8 @@ pub(crate) struct Quorums {
     latest: Membership,
     /// The last configuration in the committed log. If later ones are lost, it decides again.
     settled: Membership,
+    /// The committed configuration before `settled`.
+    previous: Membership,
     /// For each node, the configuration at the last observation, and the one before the step.
     in_force: Vec<[Membership; 2]>,
     /// The configurations that were seen in a log, with their indexes, in a cluster whose members may change. Those before the
@@ -31,7 +33,7 @@ impl Quorums {
     pub(crate) fn reset(&mut self, nodes: u32) {
         self.change = false;
         self.latest = Membership::of_first(nodes);
-        self.settled = self.latest;
+        (self.settled, self.previous) = (self.latest, Membership::default());
         self.in_force.clear();
         self.in_force.resize(nodes as usize, [self.latest; 2]);
         self.known.clear();
@@ -58,7 +60,7 @@ impl Quorums {
 
     /// This configuration is committed.
     pub(crate) fn settle(&mut self, index: Index, members: Membership) {
-        self.settled = members;
+        (self.previous, self.settled) = (self.settled, members);
         self.settled_at = [index, self.settled_at[0]];
         let from = self.settled_at[1];
         self.known.retain(|known| known.0 >= from);
@@ -112,6 +114,20 @@ impl Quorums {
         let counted = all.find(|members| members.has_quorum(holders)).copied();
         self.latest = counted.unwrap_or(self.latest);
         counted.is_some()
+    }
+
+    /// Returns true if a sole voter commits the configuration at `index`, and every quorum of that includes
+    /// it. Later losses are judged by the old configuration.
+    #[cold]
+    pub(crate) fn commit_alone(&mut self, node: NodeId, index: Index, holders: u64) -> bool {
+        let is_safe = index == self.settled_at[0]
+            && self.previous.voters | self.previous.outgoing == node.bit()
+            && holders & node.bit() != 0
+            && !self.settled.has_quorum(!node.bit());
+        if is_safe {
+            self.latest = self.previous;
+        }
+        is_safe
     }
 
     /// Returns true if what these nodes hold is still durable, after it was committed.

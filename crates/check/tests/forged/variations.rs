@@ -1,7 +1,7 @@
 //! Each accepted variation, beside the closest behaviour that is still a violation.
 
 use crate::bench::{Bench, acknowledge, append, entries, granted, request};
-use crate::members::{appends, changes, follow, led_by_n1, voters, with_learners};
+use crate::members::{appends, changes, follow, founded, led_by_n1, voters, with_learners};
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
 use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
@@ -308,4 +308,26 @@ fn a_candidate_that_is_not_a_voter_need_not_vote_for_itself() {
     vote_for_another(&[1, 2], None).assert_clean();
     vote_for_another(&[1, 2], Some(3)).assert_only(Property::OneVoteATerm);
     vote_for_another(&[1, 3], None).assert_only(Property::OneVoteATerm);
+}
+
+#[test]
+fn a_sole_voter_may_commit_only_the_change_that_adds_a_second() {
+    let commit = |index, is_durable: bool| {
+        let mut bench = founded(voters(&[1]));
+        bench.elect(1, 1, &[]);
+        appends(&mut bench, 1, None);
+        follow(&mut bench, 1, &[]);
+        bench.commit(1, 1);
+        changes(&mut bench, 1, voters(&[1, 2]));
+        appends(&mut bench, 1, None);
+        if is_durable {
+            follow(&mut bench, 1, &[]);
+        }
+        bench.commit(1, index);
+        bench.audit();
+        bench
+    };
+    commit(2, true).assert_clean();
+    commit(2, false).assert_found(Property::CommitDurability);
+    commit(3, true).assert_found(Property::CommitDurability);
 }
