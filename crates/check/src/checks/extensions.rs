@@ -315,7 +315,7 @@ impl Checks {
         if covered > 0 {
             findings.observe(Property::MembersFromLog);
         }
-        let is_installed = covered > seen.before.commit_index;
+        let is_installed = covered > seen.before.commit_index.max(seen.before.last_applied);
         // A configuration may take effect one step after it is applied.
         let index = covered.max(seen.before.last_applied.min(seen.now.last_applied));
         let lineage = Lineage { all: &extensions.configurations, log, initial };

@@ -331,3 +331,19 @@ fn a_sole_voter_may_commit_only_the_change_that_adds_a_second() {
     commit(2, false).assert_found(Property::CommitDurability);
     commit(3, true).assert_found(Property::CommitDurability);
 }
+
+#[test]
+fn a_truncated_configuration_may_stay_until_the_next_append_after_a_snapshot() {
+    let mut bench = led_by_n1();
+    changes(&mut bench, 1, voters(&[1, 2, 3, 4]));
+    follow(&mut bench, 1, &[3]);
+    // The commit index of n3 stays below its snapshot.
+    bench.apply(3, 1, 0, 0);
+    bench.fake(3).applied = 1;
+    bench.compact(3, 1);
+    bench.role(3, Role::Follower, 2);
+    bench.log(3, 2, &[]);
+    bench.assert_clean();
+    bench.log(3, 2, &[(2, 0)]);
+    bench.assert_only(Property::MembersFromLog);
+}
