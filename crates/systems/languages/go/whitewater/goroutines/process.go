@@ -25,6 +25,8 @@ type Process struct {
 	booted    chan struct{}
 	state     ww.State
 	panicText string
+	// deferred handles the messages that wait for the next step.
+	deferred []func()
 	// The clock starts at offset and runs at rate/normalRate. wakeAt is the time on it for which wakeTimer is set.
 	offset, rate, wakeAt time.Duration
 	storage
@@ -83,6 +85,10 @@ func (p *Process) handle(f func()) {
 // step starts f unless it is nil, runs all goroutines until they block, and reads the resulting state.
 func (p *Process) step(f func()) {
 	now := p.now()
+	for _, receive := range p.deferred {
+		p.runUntilBlocked(now, receive)
+	}
+	p.deferred = nil
 	p.runUntilBlocked(now, f)
 	for now != p.now() {
 		now, p.wakeAt = p.now(), 0

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+	"time"
 
 	ww "whitewater"
 )
@@ -28,7 +29,7 @@ func started(c *cluster) *Process {
 func deliver(t *testing.T, p *Process, wantServed string, packets ...int) {
 	t.Helper()
 	for _, index := range packets {
-		p.receive(1, []byte(fmt.Sprint(index)))
+		p.receive(1, p.cluster.packet([]byte(fmt.Sprint(index))))
 	}
 	if got := fmt.Sprint(p.server.(*echo).served); got != wantServed {
 		t.Errorf("after %v: served %s, want %s", packets, got, wantServed)
@@ -79,5 +80,37 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 		if got := p.changes(test.disk); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%+v: got %+v, want %+v", test.disk, got, test.want)
 		}
+	}
+}
+
+// inline is a scheduler without timers, for functions that do not block.
+type inline struct{ scheduler }
+
+func (inline) Step(_ int64, f func()) int64 {
+	if f != nil {
+		f()
+	}
+	return 0
+}
+
+func (e *echo) State() ww.State { return ww.State{} }
+
+func TestPreVoteWaitsForOverdueTimers(t *testing.T) {
+	for _, test := range []struct {
+		kind   ww.Kind
+		wakeAt time.Duration
+		waits  bool
+	}{{"PreVote", 1, true}, {"PreVote", 3, false}, {"PreVote", 0, false}, {"RequestVote", 1, false}} {
+		c := &cluster{}
+		started(c).Go(ww.Message{Kind: test.kind}, "a")
+		n := node{started(c)}
+		n.scheduler, n.offset, n.wakeAt = inline{}, 2, test.wakeAt
+		n.Message(1, []byte("0"), nil)
+		if waits := len(n.server.(*echo).served) == 0; waits != test.waits {
+			t.Errorf("%+v: waits = %v", test, waits)
+		}
+		n.Timer(wakeTimer, nil)
+		n.Timer(wakeTimer, nil)
+		deliver(t, n.Process, "[a]")
 	}
 }

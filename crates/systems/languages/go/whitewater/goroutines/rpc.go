@@ -22,6 +22,7 @@ type packet struct {
 	call               *Call
 	value              any
 	isReply, delivered bool
+	isPreVote          bool
 }
 
 // Call sends a request to description.To and blocks until the reply arrives. It returns nil after the timeout.
@@ -92,16 +93,21 @@ func (s *Stream) receive(p *Process, request *packet) {
 
 func (p *Process) send(description ww.Message, out *packet) {
 	description.Body = strconv.AppendInt(nil, int64(len(p.cluster.packets)), 10)
+	out.isPreVote = description.Kind == "PreVote"
 	p.cluster.packets = append(p.cluster.packets, out)
 	p.Do.Send(description)
 }
 
-func (p *Process) receive(from int, body []byte) {
+// packet returns the packet that the body of a message refers to.
+func (c *cluster) packet(body []byte) *packet {
 	index, err := strconv.Atoi(string(body))
-	if err != nil || index < 0 || index >= len(p.cluster.packets) {
+	if err != nil || index < 0 || index >= len(c.packets) {
 		panic("received a message from Do.Send; use Process.Call or Process.Go")
 	}
-	in := p.cluster.packets[index]
+	return c.packets[index]
+}
+
+func (p *Process) receive(from int, in *packet) {
 	call, duplicate := in.call, in.delivered
 	in.delivered = true
 	switch {

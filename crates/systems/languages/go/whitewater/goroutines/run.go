@@ -138,7 +138,15 @@ func (n node) Timer(timer ww.Timer, _ *ww.Effects) {
 }
 
 func (n node) Message(from int, body []byte, _ *ww.Effects) {
-	n.step(func() { n.receive(from, body) })
+	in := n.cluster.packet(body)
+	receive := func() { n.receive(from, in) }
+	// A step that receives a PreVote must change nothing, but any step fires the timers that are overdue, as
+	// after a pause. So the request waits for the next step, which is at the latest that of wakeTimer.
+	if in.isPreVote && n.wakeAt != 0 && n.wakeAt <= n.now() {
+		n.deferred = append(n.deferred, receive)
+		return
+	}
+	n.step(receive)
 }
 
 func (n node) Durable(token uint64, _ *ww.Effects) {
