@@ -8,7 +8,7 @@ use whitewater_check::finding::Finding;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::Statement;
-use whitewater_check::types::{Index, NodeId};
+use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{Record, What};
 
@@ -144,12 +144,19 @@ impl Slice<'_> {
         let moment = self.film.end_of(record.step, node);
         let frame = self.film.frame(node, moment);
         let (has, stored) = (frame.last_index, record.event().log_index());
-        let text = if frame.term > frame.stored_term {
+        // What the first step writes, for example to bootstrap the node, was not recovered.
+        let writes = || {
+            self.film.tape().of_step(record.step).map(|(_, own)| own).filter(|own| own.what == What::Wrote)
+        };
+        let writes_term = writes().any(|write| Term::from(write.term) >= frame.term);
+        let writes_log =
+            writes().any(|write| matches!(write.event(), TraceEvent::Wrote { entries: 1.., .. }));
+        let text = if frame.term > frame.stored_term && !writes_term {
             format!(
                 "{node} recovers term {}, but the last intact record on disk has term {}",
                 frame.term, frame.stored_term
             )
-        } else if has > stored && self.film.stored(node, has, moment).is_none() {
+        } else if has > stored && !writes_log && self.film.stored(node, has, moment).is_none() {
             format!("{node} recovers a log up to index {has}, but only {stored} entries are intact on disk")
         } else {
             return false;
