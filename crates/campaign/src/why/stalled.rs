@@ -2,7 +2,7 @@
 //! leader cannot commit.
 
 use crate::recording::Moment;
-use crate::recording::tape::{arrived, is_sent, left};
+use crate::recording::tape::{arrived, is_granted, is_sent, left, receives};
 use crate::why::faults::NOMINAL_RATE;
 use crate::why::format::{end, list, message, millis, nodes, occasion, ordinal, role};
 use crate::why::slice::{Claim, Slice, Topic};
@@ -164,7 +164,8 @@ impl Slice<'_> {
     }
 
     /// A node that receives a message with a higher term must enter that term (§5.1). It may ignore a request for votes
-    /// while it hears from a leader (thesis §4.2.3).
+    /// while it hears from a leader (thesis §4.2.3). A node that enters or writes the term at any time is not
+    /// stalled by the message.
     fn ignores_newer_term(&mut self, node: NodeId, last: Moment) {
         let film = self.film;
         let counts = |kind: Kind| match kind {
@@ -172,10 +173,27 @@ impl Slice<'_> {
             Kind::Named(_) => kind.name().ends_with("Reply"),
             Kind::RequestVote | Kind::InstallSnapshot | Kind::Other => false,
         };
+        let written = self
+            .records(0, usize::MAX)
+            .filter(|(_, record)| record.node == node && record.what == What::Wrote)
+            .map(|(_, record)| Term::from(record.term));
+        let entered = film.reel(node).frames.iter().map(|(_, frame)| frame.term);
+        let highest = written.chain(entered).max().unwrap_or(0);
+        // A PreVoteReply may repeat the term of the request, which no node has entered.
+        let is_proposed = |place: usize, event: &Record| {
+            receives(event, "PreVoteReply")
+                && (is_granted(event)
+                    || film.tape().sender(place).is_some_and(|sent| {
+                        let sent = film.end_of(self.record(sent).step, event.peer);
+                        film.frame(event.peer, sent).term < Term::from(event.term)
+                    }))
+        };
         let ignored = |moment: &Moment| {
-            let Some((_, event)) = film.event(node, *moment) else { return false };
-            let frame = film.frame(node, *moment);
-            arrived(event.what).is_some_and(counts) && frame.up && frame.term < Term::from(event.term)
+            let Some((place, event)) = film.event(node, *moment) else { return false };
+            arrived(event.what).is_some_and(counts)
+                && film.frame(node, *moment).up
+                && highest < Term::from(event.term)
+                && !is_proposed(place, event)
         };
         let Some(moment) = (0..=last).rev().find(ignored) else { return };
         let Some((_, event)) = film.event(node, moment) else { return };
@@ -406,7 +424,10 @@ impl Slice<'_> {
                 self.tell(130, leader, last, "§5.3", text);
                 continue;
             };
-            self.leaves_out(leader, peer);
+            // A leader may back off from a node that is down.
+            if up {
+                self.leaves_out(leader, peer);
+            }
             self.sends_snapshot(leader, peer);
             let answer = said.map_or(String::new(), |(_, said)| match said.granted() {
                 Some(true) => format!(" and it last acked index {}", said.event().log_index()),
