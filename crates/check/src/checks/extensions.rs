@@ -320,7 +320,9 @@ impl Checks {
         let index = covered.max(seen.before.last_applied.min(seen.now.last_applied));
         let lineage = Lineage { all: &extensions.configurations, log, initial };
         // A node may persist a snapshot first, and adopt its state and configuration after the fsync.
-        let is_restoring = members == before && seen.now.last_applied.max(seen.now.commit_index) < covered;
+        // Until then it keeps its own, which it may have adopted in a step that changed nothing else.
+        let keeps_own = || members == before || is_running && extensions.configurations.contains(members);
+        let is_restoring = seen.now.last_applied.max(seen.now.commit_index) < covered && keeps_own();
         if is_restoring || lineage.allows(at, index, members) || replica.membership().is_none() {
             extensions.misconfigured &= !bit;
         } else if extensions.misconfigured & bit == 0

@@ -347,3 +347,30 @@ fn a_truncated_configuration_may_stay_until_the_next_append_after_a_snapshot() {
     bench.log(3, 2, &[(2, 0)]);
     bench.assert_only(Property::MembersFromLog);
 }
+
+#[test]
+fn a_configuration_adopted_after_an_fsync_may_stay_until_a_snapshot_is_restored() {
+    let (old, new) = (with_learners(voters(&[1, 2, 3]), &[4]), voters(&[1, 2, 3, 4]));
+    let persist = |members| {
+        let mut bench = led_by_n1();
+        changes(&mut bench, 1, old);
+        follow(&mut bench, 1, &[2]);
+        bench.commit(1, 2);
+        (bench.fake(3).log, bench.fake(3).changed) = (bench.fake(1).log.clone(), Some(2));
+        bench.step(3);
+        bench.fake(3).members = Some(members);
+        bench.step(3);
+        changes(&mut bench, 1, new);
+        follow(&mut bench, 1, &[2, 4]);
+        bench.commit(1, 3);
+        bench.fake(3).log = bench.fake(1).log.clone();
+        bench.compact(3, 3);
+        bench
+    };
+    persist(voters(&[3, 4])).assert_only(Property::MembersFromLog);
+    let mut bench = persist(old);
+    bench.assert_clean();
+    bench.fake(3).applied = 3;
+    bench.step(3);
+    bench.assert_only(Property::MembersFromLog);
+}
