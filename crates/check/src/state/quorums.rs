@@ -116,12 +116,13 @@ impl Quorums {
         counted.is_some()
     }
 
-    /// Returns true if a sole voter commits the configuration at `index`, and every quorum of that includes
+    /// Returns true if a sole voter commits a direct change at `index`, and every new quorum includes
     /// it. Later losses are judged by the old configuration.
     #[cold]
     pub(crate) fn commit_alone(&mut self, node: NodeId, index: Index, holders: u64) -> bool {
         let is_safe = index == self.settled_at[0]
             && self.previous.voters | self.previous.outgoing == node.bit()
+            && self.settled.outgoing == 0
             && holders & node.bit() != 0
             && !self.settled.has_quorum(!node.bit());
         if is_safe {
