@@ -9,7 +9,7 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_sim::ladder::encode;
-use whitewater_sim::plan::Plan;
+use whitewater_sim::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_sim::run::Settings;
 use whitewater_sim::scenario::Scenario;
 use whitewater_sim::scenario::found::{Found, ShrunkFrom};
@@ -97,11 +97,21 @@ pub fn shrunk_capsule_with(
     exemptions: &Exemptions,
 ) -> Option<String> {
     let proven = match (shrunk.needs_every_fault(), shrunk.needs.is_empty()) {
+        (true, _) if has_random_faults(&shrunk.plan.network) => {
+            " The network still loses, duplicates or reorders messages at random."
+        }
         (true, true) => " No fault is needed.",
         (true, false) => " Every remaining fault is needed.",
         (false, _) => " The shrink budget ran out, so some remaining faults may be unnecessary.",
     };
     small(&shrunk.plan, property, runner, from, schema, proven, exemptions)
+}
+
+fn has_random_faults(network: &NetworkPlan) -> bool {
+    network.links.iter().map(|(_, _, link)| link).chain([&network.all]).any(|link| {
+        let reliable = LinkPlan::reliable(link.latency.clone());
+        *link != reliable && *link != reliable.in_order()
+    })
 }
 
 /// Returns the text of a small capsule. `proven` is what it says about its faults.

@@ -120,6 +120,16 @@ fn where_it_cannot_be_written_it_is_74() {
 }
 
 #[test]
+fn a_capsule_says_if_its_network_faults_are_still_random() {
+    let folder = folder_with("shrink-random-network", &[]);
+    let line = "shrink campaign/default --bug heartbeats-truncate --seed 6 --budget 25000 -j1 -o small.json";
+    let output = process(&line.split(' ').collect::<Vec<_>>()).current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let capsule = fs::read_to_string(folder.join("small.json")).unwrap();
+    assert!(capsule.contains("reorders messages at random") && !capsule.contains("is needed"), "{capsule}");
+}
+
+#[test]
 fn a_scenario_is_shrunk_into_a_new_capsule_and_is_never_overwritten() {
     let folder = folder_with("shrink-scenario", &[("calm.json", CALM)]);
     let run = |line: &str| {
