@@ -214,7 +214,10 @@ fn what_is_not_as_expected_is_3() {
 fn a_run_that_cannot_be_repeated_is_6() {
     let (exit, text) = run("wavers", &["--bug", "wavers", "--twice"]);
     assert_eq!(exit.code(), 6);
-    assert!(text.contains("two runs of seed 1 diverge at the end") && text.contains("--twice\n"), "{text}");
+    assert!(
+        text.contains("two runs of seed 1 end with different digests") && text.contains("--twice\n"),
+        "{text}"
+    );
     assert!(text.contains("Determinism check failed (1 of 1 run)\n"), "{text}");
     let (exit, text) = run("steady", &["--twice"]);
     assert_eq!(exit.code(), 0);

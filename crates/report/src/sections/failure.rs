@@ -173,14 +173,20 @@ impl Failures<'_> {
         page.append(detail(format!("Digests: {first:#018x} and {second:#018x}")));
         page.append(detail("Common causes: hash map iteration, the wall clock, unseeded random numbers."));
         page.append(replay(&self.subject.repeat(difference.seed, "--twice")));
+        if difference.step.is_none() && self.summary.wanted > 1 && self.subject.tested().is_external {
+            page.append(detail("If that passes, the program shares state between runs or between `slots`."));
+        }
         (Severity::Nondeterminism, page)
     }
 }
 
 /// Says where two runs of one seed diverge.
 pub(crate) fn divergence(difference: &Difference) -> String {
-    let place = difference.step.map_or("the end".to_owned(), |step| format!("step {}", grouped(step)));
-    format!("two runs of seed {} diverge at {place}", difference.seed)
+    let how = match difference.step {
+        Some(step) => format!("diverge at step {}", grouped(step)),
+        None => "end with different digests".to_owned(),
+    };
+    format!("two runs of seed {} {how}", difference.seed)
 }
 
 /// The expectations that a run did not meet.

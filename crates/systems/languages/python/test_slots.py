@@ -43,25 +43,26 @@ def play(mode: str) -> None:
         print(json.dumps(response), flush=not more)
 
 
-def fuzz(whitewater: Path, mode: str) -> tuple[bool, Any]:
-    """Returns whether runs were interleaved, and the report."""
+def fuzz(whitewater: Path, mode: str) -> tuple[bool, bool, Any]:
+    """Returns whether runs were interleaved, whether there was a warning about that, and the report."""
     program = f'"{sys.executable}" "{Path(__file__).resolve()}" --play {mode}'
     command = [str(whitewater), "fuzz", "campaign/small", "--seeds", "6", "--set", "run_for=1s", "-j1", "--no-shrink"]
     with tempfile.TemporaryDirectory() as folder:
         command += ["--format", "json", "-q", "--program", program]
-        output = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, check=False).stdout
-        return Path(folder, "interleaved").exists(), json.loads(output)
+        done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+        return Path(folder, "interleaved").exists(), "during interleaved runs" in done.stderr, json.loads(done.stdout)
 
 
 def main(whitewater: Path) -> None:
-    _, alone = fuzz(whitewater, "alone")
+    _, _, alone = fuzz(whitewater, "alone")
     assert alone["exit"] == 0, alone["result"]
     for mode in ("interleaves", "exits", "chatters"):
-        was_interleaved, report = fuzz(whitewater, mode)
+        was_interleaved, warned, report = fuzz(whitewater, mode)
+        assert warned == (mode != "interleaves"), mode
         assert was_interleaved and report["exit"] == 0, (mode, report["result"])
         assert report["scenarios"][0]["digest"] == alone["scenarios"][0]["digest"], mode
         print(f"ok   a program that {mode} has the same digest")
-    _, mixed = fuzz(whitewater, "mixes")
+    _, _, mixed = fuzz(whitewater, "mixes")
     assert mixed["exit"] != 0 or mixed["scenarios"][0]["digest"] == alone["scenarios"][0]["digest"], mixed["result"]
     print("ok   a program that mixes up its slots gets no false pass")
 

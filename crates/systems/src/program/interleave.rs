@@ -8,6 +8,7 @@ use generator::{Generator, Gn};
 use std::cell::{Cell, RefCell};
 use std::io::Write;
 use std::rc::Rc;
+use std::sync::Once;
 use whitewater_sim::interleave::{Interleaver, Task};
 
 /// More runs than this save no further system calls, and no longer fit in the processor's cache.
@@ -19,6 +20,10 @@ const STACK_WORDS: usize = 1 << 18;
 /// The values of `more`. They have the same length, so that one can replace the other.
 const MORE: &[u8; 5] = b"true ";
 const NO_MORE: &[u8; 5] = b"false";
+
+const WARNING: &str = "warning: the program exited, hung or gave an invalid response during interleaved runs. They are \
+                       repeated one at a time. If they pass, check what its `slots` share.";
+static WARNED: Once = Once::new();
 
 thread_local! {
     /// Carries a task into its coroutine, whose closure can only capture what is `Send`.
@@ -47,7 +52,11 @@ impl Interleaver for Slots {
                     runs[slot].resume();
                 }
             }
-            !exchange.borrow().has_failed
+            let has_failed = exchange.borrow().has_failed;
+            if has_failed {
+                WARNED.call_once(|| _ = writeln!(std::io::stderr(), "{WARNING}"));
+            }
+            !has_failed
         })
     }
 }
