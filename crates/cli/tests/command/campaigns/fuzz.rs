@@ -162,7 +162,9 @@ fn what_is_not_as_expected_is_3_and_what_cannot_be_repeated_6() {
     let (exit, said, _) = fuzz("fuzz-wavers", &["--bug", "wavers"]);
     assert_eq!(exit, Exit::Nondeterministic);
     assert!(
-        said.contains("\nFAIL system is nondeterministic, 1 run\n  two runs of seed 1 diverge"),
+        said.contains(
+            "\nFAIL system is nondeterministic, 1 run\n  two runs of seed 1 end with different digests"
+        ),
         "{said}"
     );
     assert_eq!(
