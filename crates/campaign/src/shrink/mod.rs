@@ -6,7 +6,7 @@
 //! 2. While the plan is long, look for a seed that fails sooner (`reseed`). Write out its random events as acts
 //!    (`scripted`), leave out acts by kind and in halves (`stages`, `ddmin`), and simplify the rest (`simplify`,
 //!    `initial_state`).
-//! 3. Try small random changes (`search`).
+//! 3. Try small random changes, also to the plan without its faults of single messages (`search`).
 //!
 //! At checkpoints it leaves out each fault in turn, which proves that the remaining ones are needed (`needed_faults`).
 //!

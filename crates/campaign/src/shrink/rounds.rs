@@ -37,6 +37,9 @@ impl Shrinker<'_> {
                 self.within(runs(self, RESEED_RUNS), Self::reseed);
                 self.within(runs(self, DDMIN_RUNS).min(MAX_DDMIN).max(2 * share), Self::take_apart);
             }
+            if is_long(self) {
+                self.within(share, |shrinker| shrinker.recast(round));
+            }
             if self.best.cost < u64::MAX {
                 self.improve(round, share);
             }

@@ -26,6 +26,9 @@ const WARMTH: u64 = 24;
 /// The number of changes before the list of messages is made again.
 const FRESH: usize = 400;
 
+/// A plan with this many faults of single messages is recast.
+const MESSAGE_FAULTS: usize = 4;
+
 impl Shrinker<'_> {
     /// Anneals the best plan or, in every other round, one with fewer random parts.
     pub(super) fn improve(&mut self, round: u64, share: u64) {
@@ -43,6 +46,34 @@ impl Shrinker<'_> {
         }
         if self.best.cost < best {
             self.now = self.best.clone();
+            self.refine();
+        }
+    }
+
+    /// Drops all faults of single messages at once, and changes the remaining acts until the failure shows again.
+    /// Such faults often only reproduce the timing of the original run, so none can be left out alone.
+    pub(super) fn recast(&mut self, round: u64) {
+        let is_message_fault = |act: &TimelineAct| matches!(act.act, Act::Intercept(..));
+        let faults = self.best.plan.timeline.iter().filter(|act| is_message_fault(act)).count();
+        if faults < MESSAGE_FAULTS || self.goal.is_stall() {
+            return;
+        }
+        self.now = self.best.clone();
+        let mut bare = calm(&self.best.plan, MS, MS / 10, self.best.plan.disk.crash_leaves);
+        bare.timeline.retain(|act| !is_message_fault(act));
+        bare.run_for += 50 * MS;
+        let (palette, below) = (self.palette.clone(), self.best.cost);
+        let key = Key::new(bare.seed, Purpose::Scenario, (1 << 32) + 1 + round);
+        let mut plans = (0..).map(|n| {
+            let mut dice = Dice::new(key.subkey(n));
+            let mut plan = changed(&bare, &[], &palette, &mut dice);
+            for _ in 0..dice.below(3) {
+                let (due, act) = (Due::At(near(&plan, &mut dice)), Act::Timeout(one_node(&plan, &mut dice)));
+                plan.timeline.push(TimelineAct { due, act, lasts: None, standing: false, note: None });
+            }
+            changed(&plan, &[], &palette, &mut dice)
+        });
+        if self.take(&mut plans, below).is_some() {
             self.refine();
         }
     }
