@@ -62,7 +62,7 @@ fn found_and_shrunk(name: &str) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = std::fs::remove_dir_all(&folder);
     let args =
-        ["fuzz", "scenarios/campaign/small.json", "--seeds", "671..671", "--bug", "commits-older-term", "-q"];
+        ["fuzz", "scenarios/campaign/small.json", "--seeds", "185..185", "--bug", "commits-older-term", "-q"];
     let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
     let output = command.current_dir(ROOT).args(args).arg("--report-dir").arg(&folder).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
