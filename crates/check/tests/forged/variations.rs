@@ -255,6 +255,23 @@ fn a_pre_candidate_may_adopt_a_term_but_not_create_one() {
 }
 
 #[test]
+fn a_pre_candidate_may_enter_a_term_that_it_was_persisting() {
+    let enter = |term| {
+        let mut bench = Bench::new(3);
+        for message in [pre_vote_reply(0, false), append(1, 0, 0)] {
+            bench.receive(1, 2, message);
+            bench.step(1);
+        }
+        bench.send(1, 3, named("PreVote", 1));
+        bench.role(1, Role::Candidate, 0);
+        bench.role(1, Role::Candidate, term);
+        bench
+    };
+    enter(1).assert_clean();
+    enter(2).assert_only(Property::PreVoteByTheRule);
+}
+
+#[test]
 fn a_pre_candidate_hears_a_leader_only_once_it_replies() {
     let after_append = |role, replies: bool| {
         let mut bench = Bench::new(3);

@@ -99,15 +99,19 @@ impl PreVoteQuorum {
         let Round { requested, granted, reply } = mem::take(&mut self.rounds[at.node.slot()]);
         // The request may be for the term after the one that this step entered.
         self.rounds[at.node.slot()].requested = requested.filter(|step| *step == at.step);
-        // A node that adopts a term and then requests pre-votes is only a pre-candidate.
-        let is_pre_candidate =
-            !seen.leads() && requested == Some(at.step) && term <= self.offered[at.node.slot()];
-        if seen.now.role == Role::Follower || is_pre_candidate {
+        if seen.now.role == Role::Follower {
+            return;
+        }
+        let from = reply.filter(|reply| reply.0 == at.step).map(|reply| reply.1);
+        // A node may adopt a message's term, and request pre-votes in the same step or while it persists the term.
+        // It is then still a pre-candidate.
+        let is_requesting = requested.is_some_and(|step| step == at.step || from.is_none());
+        if is_requesting && !seen.leads() && term <= self.offered[at.node.slot()] {
+            self.rounds[at.node.slot()].requested = requested;
             return;
         }
         let is_target = self.targets & bit != 0;
         self.targets &= !bit;
-        let from = reply.filter(|reply| reply.0 == at.step).map(|reply| reply.1);
         // Any other message may be the system's own form of TimeoutNow.
         let is_exempt = from.is_none() && (trigger.is_some() || is_target);
         if is_exempt || !self.shows_grants || self.users & bit == 0 || quorums.elect(at.node, bit) {
