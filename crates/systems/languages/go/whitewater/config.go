@@ -6,6 +6,8 @@ type Config struct {
 	Waivers []Waiver
 	// NewRun is called before each run, to reset state that lives outside the nodes.
 	NewRun func()
+	// NewRunInSlot is NewRun for interleaved runs, which keep such state per slot. See Effects.Slot.
+	NewRunInSlot func(slot int)
 	// ElectionTimer is set if the nodes time their own elections.
 	ElectionTimer ElectionTimer
 	// IndexOffset is the index before the first real entry. All indexes sent and received include it.

@@ -12,8 +12,9 @@ type Effects struct {
 	// list has the effects of this step in JSON, and log the value of ShowLog.
 	list line
 	log  line
-	// run is the run that this step belongs to.
-	run *run
+	// run is the run that this step belongs to, and slot its position among the interleaved runs.
+	run  *run
+	slot int
 	// stored is nil except in a node's first step.
 	stored *stored
 }
@@ -76,6 +77,9 @@ const (
 
 // Now returns the node's local time. Clocks are not synchronized between nodes.
 func (e *Effects) Now() time.Duration { return e.now }
+
+// Slot identifies the current run among those that are interleaved. It is 0 without Config.InterleaveRuns.
+func (e *Effects) Slot() int { return e.slot }
 
 // Write writes a record. It is durable after the next Sync.
 func (e *Effects) Write(record Record) {

@@ -118,6 +118,9 @@ func (c *cluster) answered(text []byte) (answer []byte) {
 		if c.config.NewRun != nil {
 			c.config.NewRun()
 		}
+		if c.config.NewRunInSlot != nil {
+			c.config.NewRunInSlot(c.event.slot)
+		}
 	default:
 		c.step()
 	}
@@ -143,7 +146,7 @@ func (c *cluster) hello() {
 // step delivers the event to its node and encodes the effects and state changes.
 func (c *cluster) step() {
 	event, do := &c.event, &c.effects
-	do.run = &c.runs[event.slot]
+	do.run, do.slot = &c.runs[event.slot], event.slot
 	do.now, do.list, do.log, do.stored = event.now, do.list[:0], do.log[:0], nil
 	if string(event.name) == "start" {
 		c.start()

@@ -44,7 +44,7 @@ type Changer interface{ ChangeMembers(members ww.Members) }
 type Config struct {
 	// Program's Start and Transfer are set by Run.
 	Program ww.Program
-	// Client's ElectionTimer is set by Run, and its InterleaveRuns is ignored.
+	// Client's ElectionTimer is set by Run.
 	Client ww.Config
 	// DropDuplicates serves a request at most once, like RPC over TCP.
 	DropDuplicates bool
@@ -86,15 +86,24 @@ func Run[S Server](config Config, boot func(*Process) S) {
 	// Modules older than Go 1.23 default to timers that ignore the simulated clock.
 	os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",asynctimerchan=0")
 
-	c := &cluster{config: config, processes: map[int]*Process{}}
+	clusters := map[int]*cluster{}
 	program, client := config.Program, config.Client
-	client.NewRun, client.ElectionTimer, client.InterleaveRuns = c.reset, ww.UnforceableTimer, false
+	client.NewRunInSlot = func(slot int) {
+		if old := clusters[slot]; old != nil {
+			old.kill()
+		}
+		clusters[slot] = &cluster{config: config, processes: map[int]*Process{}}
+		if config.Client.NewRunInSlot != nil {
+			config.Client.NewRunInSlot(slot)
+		}
+	}
+	client.ElectionTimer = ww.UnforceableTimer
 	if _, ok := any(zero).(Elector); ok {
 		client.ElectionTimer = ww.OwnTimer
 	}
 	_, program.Transfer = any(zero).(Transferrer)
 	program.Start = func(start ww.Start, do *ww.Effects) ww.Node {
-		p := c.restart(start, do)
+		p := clusters[do.Slot()].restart(start, do)
 		p.step(func() {
 			p.booted = make(chan struct{})
 			p.server = boot(p)
@@ -113,13 +122,9 @@ func exit(message string) {
 	os.Exit(2)
 }
 
-func (c *cluster) reset() {
+func (c *cluster) kill() {
 	for _, p := range c.processes {
 		p.scheduler.Kill()
-	}
-	c.processes, c.packets = map[int]*Process{}, nil
-	if c.config.Client.NewRun != nil {
-		c.config.Client.NewRun()
 	}
 }
 
