@@ -46,7 +46,7 @@ def play(mode: str) -> None:
 def fuzz(whitewater: Path, mode: str) -> tuple[bool, bool, Any]:
     """Returns whether runs were interleaved, whether there was a warning about that, and the report."""
     program = f'"{sys.executable}" "{Path(__file__).resolve()}" --play {mode}'
-    command = [str(whitewater), "fuzz", "campaign/small", "--seeds", "6", "--set", "run_for=1s", "-j1", "--no-shrink"]
+    command = [str(whitewater), "fuzz", "campaign/small", "--seeds", "8", "--set", "run_for=1s", "-j1", "--no-shrink"]
     with tempfile.TemporaryDirectory() as folder:
         command += ["--format", "json", "-q", "--program", program]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)

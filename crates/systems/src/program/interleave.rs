@@ -1,6 +1,6 @@
 //! Interleaves several runs in one process, so that one exchange with it carries an event of each.
 //!
-//! The simulator waits for a response in the middle of a step. Each run therefore has a coroutine, which is
+//! The simulator waits for a response in the middle of a step. Each slot therefore has a coroutine, which is
 //! suspended until every other run has an event to send, too.
 
 use crate::program::link::{Link, Peer, lend_process, with_link};
@@ -41,9 +41,10 @@ impl Interleaver for Slots {
 
     fn interleave(&self, tasks: Vec<Task>) -> bool {
         lend_process(|process| {
-            let exchange = Rc::new(RefCell::new(Exchange::default()));
-            let mut runs: Vec<_> =
-                tasks.into_iter().enumerate().map(|(slot, task)| start(task, slot, &exchange)).collect();
+            let used = tasks.len().min(self.limit());
+            let exchange =
+                Rc::new(RefCell::new(Exchange { tasks: tasks.into_iter(), ..Exchange::default() }));
+            let mut runs: Vec<_> = (0..used).map(|slot| start(slot, &exchange)).collect();
             let (mut slots, mut responses) = (Vec::new(), String::new());
             while exchange.borrow_mut().send(process, &mut slots, &mut responses) {
                 let mut lines = responses.split_inclusive('\n');
@@ -61,14 +62,16 @@ impl Interleaver for Slots {
     }
 }
 
-/// Runs a task until it sends its first event.
-fn start(task: Task, slot: usize, exchange: &Rc<RefCell<Exchange>>) -> Generator<'static, (), ()> {
+/// Starts a coroutine that works through the waiting tasks, and runs it until it sends its first event.
+fn start(slot: usize, exchange: &Rc<RefCell<Exchange>>) -> Generator<'static, (), ()> {
     let exchange = Rc::clone(exchange);
     STARTING.set(Some(Box::new(move || {
-        let link = Link::new(Box::new(Slot { slot, exchange: Rc::clone(&exchange) }));
-        // A run gives up its link after an invalid response. Later responses may then belong to other runs.
-        let is_intact = with_link(link, task);
-        exchange.borrow_mut().has_failed |= !is_intact;
+        for task in std::iter::from_fn(|| exchange.borrow_mut().next_task()) {
+            let link = Link::new(Box::new(Slot { slot, exchange: Rc::clone(&exchange) }));
+            // A run gives up its link after an invalid response. Later responses may then belong to other runs.
+            let is_intact = with_link(link, task);
+            exchange.borrow_mut().has_failed |= !is_intact;
+        }
     })));
     let mut run = Gn::new_opt(STACK_WORDS, || STARTING.take().map_or((), |task| task()));
     run.resume();
@@ -78,6 +81,8 @@ fn start(task: Task, slot: usize, exchange: &Rc<RefCell<Exchange>>) -> Generator
 /// The events that wait to be sent, and the response for the run that is being resumed.
 #[derive(Default)]
 struct Exchange {
+    /// The tasks that wait for a slot.
+    tasks: std::vec::IntoIter<Task>,
     events: Vec<u8>,
     slots: Vec<usize>,
     /// The position in `events` of the last value of `more`.
@@ -87,6 +92,10 @@ struct Exchange {
 }
 
 impl Exchange {
+    fn next_task(&mut self) -> Option<Task> {
+        self.tasks.next().filter(|_| !self.has_failed)
+    }
+
     /// Adds an event, with the fields `slot` and `more` in front of its own.
     fn add(&mut self, slot: usize, event: &[u8]) {
         let fields = event[1..].iter().take_while(|byte| **byte != b'{').count() + 2;
