@@ -6,7 +6,7 @@
 use crate::args::choices::Format;
 use crate::args::{CAMPAIGNS, Common, STORIES, Zoo};
 use crate::atomic_file::ready;
-use crate::commands::shrink::FOR_THE_WORST;
+use crate::commands::shrink::{FOR_THE_WORST, second_attempt};
 use crate::exit::Exit;
 use crate::input::load::{Wanted, load};
 use crate::input::systems::bug_help;
@@ -259,7 +259,9 @@ impl Ground {
     /// The smallest run that shows a bug, if it was requested.
     fn smallest(&self, batch: &Batch<'_>, bag: &Bag, stop: &AtomicBool) -> Option<Smallest> {
         let how = How { budget: FOR_THE_WORST, threads: self.how.threads };
-        self.shrinks.then(|| smallest(batch, bag, self.how.seeds, &how, stop)).flatten()
+        let shrink = |how| smallest(batch, bag, self.how.seeds, &how, stop);
+        let first = self.shrinks.then_some(how).and_then(shrink)?;
+        second_attempt(&how, first.to).map_or(Some(first), shrink)
     }
 }
 

@@ -22,7 +22,7 @@ use whitewater_campaign::batch::{MakeRunner, Overrides};
 use whitewater_campaign::capsule::{shrunk_capsule_with, small_capsule_with};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::replay::replay as run_again;
-use whitewater_campaign::shrink::{Case, How, Shrunk, needs_with, shrink_with};
+use whitewater_campaign::shrink::{Case, How, Shrunk, Size, needs_with, shrink_with};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_report::shrunk::{json, page, told};
@@ -33,6 +33,10 @@ use whitewater_systems::Listed;
 
 /// The budget of a campaign for its worst failure, in steps.
 pub(crate) const FOR_THE_WORST: u64 = 4_000_000;
+
+/// If that leaves more steps than anyone reads, the worst failure is shrunk again with a larger budget.
+const READABLE_STEPS: u32 = 300;
+const SECOND_BUDGET_FACTOR: u64 = 10;
 
 /// The other failures are usually symptoms of the same bug, and get one part in this many.
 const OTHERS: u64 = 25;
@@ -79,7 +83,7 @@ fn try_shrink(
     }
     let mut output = Output::open(None, common.color)?;
     let how = How { budget: shrink.budget, threads: shrink.threads.count() };
-    let shrunk = capsule.shrink(&how, LONG, stop).map_err(|error| {
+    let shrunk = capsule.shrink(&how, false, LONG, stop).map_err(|error| {
         say(format_args!("error: {}: {error}", capsule.file()));
         Exit::Output
     })?;
@@ -123,8 +127,13 @@ pub(crate) fn shrink_group(
     let budget = if is_worst { FOR_THE_WORST } else { FOR_THE_WORST / OTHERS };
     let budget =
         if capsule.plan.system.name == PROGRAM { (budget / PROGRAMS).max(MIN_BUDGET) } else { budget };
-    group.shrunk = capsule.shrink(&How { budget, threads }, SHORT, stop)?.as_ref().map(told);
+    group.shrunk = capsule.shrink(&How { budget, threads }, is_worst, SHORT, stop)?.as_ref().map(told);
     Ok(())
+}
+
+/// The limits for a second attempt on the worst failure, if the first has left it too long.
+pub(crate) fn second_attempt(first: &How, result: Size) -> Option<How> {
+    (result.steps > READABLE_STEPS).then_some(How { budget: first.budget * SECOND_BUDGET_FACTOR, ..*first })
 }
 
 /// Returns true if the run became smaller.
@@ -190,7 +199,13 @@ impl<'a> Capsule<'a> {
 
     /// Shrinks the run and stores the smallest capsule so far. A capsule that was already shrunk is only replaced if
     /// the result is smaller.
-    fn shrink(&self, how: &How, time: Duration, stop: &AtomicBool) -> std::io::Result<Option<Shrunk>> {
+    fn shrink(
+        &self,
+        how: &How,
+        retries: bool,
+        time: Duration,
+        stop: &AtomicBool,
+    ) -> std::io::Result<Option<Shrunk>> {
         let case = Case { plan: self.plan.clone(), property: self.property, runner: self.runner };
         let mut kept = Ok(());
         let from = self.from();
@@ -200,7 +215,11 @@ impl<'a> Capsule<'a> {
             }
         };
         let shrunk = in_time(time, &self.plan.system.name, stop, |stop| {
-            shrink_with(&case, &self.exemptions, how, stop, &mut keep)
+            let first = shrink_with(&case, &self.exemptions, how, stop, &mut keep)?;
+            // The second attempt starts over, so its plans must not replace the capsule on the way.
+            let again = second_attempt(how, first.to).filter(|_| retries && !stop.load(Ordering::Relaxed));
+            let second = again.and_then(|how| shrink_with(&case, &self.exemptions, &how, stop, &mut |_| ()));
+            Some(second.filter(|second| second.cost() < first.cost()).unwrap_or(first))
         });
         kept?;
         let Some(shrunk) = shrunk else { return Ok(None) };
