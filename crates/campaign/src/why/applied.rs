@@ -2,14 +2,35 @@
 //! every entry before it must be applied first.
 
 use crate::recording::Moment;
+use crate::recording::reel::Frame;
 use crate::why::format::{entries, entry, list, named, occasion};
 use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{DiskState, Record, What};
 
 impl Slice<'_> {
+    /// A node must apply the entries that it knows to be committed (figure 2). Reports one that has not done so for
+    /// longer than an election timeout, although no fault holds it back.
+    pub(super) fn stops_applying(&mut self, node: NodeId, last: Moment) {
+        let film = self.film;
+        let applied = film.frame(node, last).last_applied;
+        let is_behind =
+            |frame: &Frame| frame.up && frame.last_applied == applied && frame.commit_index > applied;
+        let Some(since) = film.reel(node).since(last, is_behind) else { return };
+        let is_held_back =
+            film.plight(node).is_some_and(|plight| plight.paused || plight.disk == DiskState::Stalled);
+        if !is_held_back && film.at(node, last).time - film.at(node, since).time > film.election_timeout_max {
+            let text = format!(
+                "{node} advances commitIndex to {} but never applies entry {}",
+                film.frame(node, since).commit_index,
+                applied + 1
+            );
+            self.accuse(node, since, "figure 2", text);
+        }
+    }
+
     pub(super) fn applied(&mut self, node: NodeId, index: Index, until: Moment) {
         let film = self.film;
         let own = |record: &Record| record.node == node && record.what == What::Applied;

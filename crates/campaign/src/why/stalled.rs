@@ -38,6 +38,7 @@ impl Slice<'_> {
         }
         self.unelected(since);
         self.all().for_each(|node| self.ignores_newer_term(node, last));
+        self.all().for_each(|node| self.stops_applying(node, last));
         self.rejections(since);
         self.heartbeats(since);
         for (node, term) in self.leaders(last) {
@@ -318,6 +319,11 @@ impl Slice<'_> {
                 .map(|moment| film.timers(leader, moment))
                 .all(|timers| timers.interval.is_none() && timers.election.is_none());
             let leads = film.frame(leader, led).role == Role::Leader;
+            // A node with one timer for all its deadlines may bring it forward in a later step.
+            let fires_in_time = self
+                .records(place, usize::MAX)
+                .take_while(|(_, later)| later.time <= record.time + film.patience())
+                .any(|(_, later)| later.node == leader && later.what == What::Interval);
             if idle && leads && !slow && !self.may_await_numbered_timer(led) {
                 let text = (
                     Topic::Election,
@@ -325,7 +331,7 @@ impl Slice<'_> {
                 );
                 self.accuse_at(place, "§5.2", text);
                 slow = true;
-            } else if next > film.patience() && !slow {
+            } else if next > film.patience() && !fires_in_time && !slow {
                 let text = (
                     Topic::Election,
                     format!(

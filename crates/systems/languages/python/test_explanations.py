@@ -104,6 +104,12 @@ class Extended(Raft):
                 self.reads.append((self.newest_read, fields["index"]))
         self.serve()
 
+    def commit(self, index: int) -> None:
+        if self.role != "leader" and index > self.commit_index and bug("never-applies"):
+            self.commit_index = index
+        else:
+            super().commit(index)
+
     def serve(self) -> None:
         while self.requests and self.term_at(self.commit_index) == self.term:
             follower, command, old = self.requests.pop(0)
@@ -191,6 +197,7 @@ CASES = {
     "quorum-unused": [],
     "vote-ignored": [],
     "clients-rejected": [],
+    "never-applies": [],
     "snapshot-ignored": LAGGING,
     "snapshot-rejected": LAGGING,
     "snapshot-assumed-delivered": LAGGING,
