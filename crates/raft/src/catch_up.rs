@@ -41,6 +41,10 @@ impl Pieces {
         self.receivers.retain(|receiver| keep(receiver.node));
     }
 
+    pub(crate) fn is_sending(&self, snapshot: &Snapshot) -> bool {
+        self.receivers.iter().any(|receiver| receiver.sent.snapshot == *snapshot)
+    }
+
     /// Returns true if compaction must wait for a follower.
     pub(crate) fn holds_log(&self) -> bool {
         self.receivers.iter().any(|receiver| receiver.patience > 0)

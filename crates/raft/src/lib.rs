@@ -1,5 +1,8 @@
 //! The Raft consensus algorithm as a state machine: events go in, effects come out.
 //!
+//! **To build a service, start with [`service`].** The rest of this page describes the core underneath, [`Node`], which
+//! leaves timers, the order of writes and the data of snapshots to its caller.
+//!
 //! A node has no clock, randomness, threads or I/O, and the crate is `#![no_std]`. The *driver* is the code around the
 //! node: it reports events by calling methods of [`Node`], and it carries out the effects that the node writes into a
 //! sink ([`Effects`]). The order of the effects is the order in which they must happen. So "durable before sent" can be
@@ -181,6 +184,10 @@
 
 extern crate alloc;
 
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
+
 mod catch_up;
 mod check_quorum;
 mod disk;
@@ -200,6 +207,7 @@ pub mod quorum;
 mod reads;
 mod reconfigure;
 pub mod rules;
+pub mod service;
 mod snapshot_chunks;
 pub mod state;
 mod transfer;

@@ -10,6 +10,7 @@ use crate::types::{Index, NodeId};
 
 /// A set of nodes.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeSet([u64; 4]);
 
 impl NodeSet {
@@ -65,6 +66,7 @@ impl fmt::Debug for NodeSet {
 
 /// A configuration: who belongs to the cluster, and who votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Members {
     /// The nodes that vote. In a joint configuration, the new ones.
     pub voters: NodeSet,

@@ -91,6 +91,7 @@ impl<C> Body<'_, C> {
 
 /// The messages that the paper's basic algorithm does not have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Extension {
     /// A node asks whether it would get the receiver's vote in the term after its own (thesis §9.6).
@@ -160,6 +161,7 @@ pub enum Extension {
 
 /// A follower's answer to an AppendEntries or an InstallSnapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Verdict {
     /// The follower's log agrees with the leader's log up to an index, and is durable up to there.
     Accepted {

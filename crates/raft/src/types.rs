@@ -11,6 +11,7 @@ pub type Index = u64;
 
 /// The id of a node, counted from 0 and displayed from 1: `NodeId(0)` prints as `n1`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(pub u8);
 
 impl fmt::Display for NodeId {
@@ -21,6 +22,7 @@ impl fmt::Display for NodeId {
 
 /// One entry of the log (§5.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Entry<C> {
     /// The term of the leader that created the entry. It never changes.
     pub term: Term,
@@ -30,6 +32,7 @@ pub struct Entry<C> {
 
 /// The persistent state of figure 2 without the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HardState {
     /// The latest term that the node has seen. It never falls.
     pub current_term: Term,
@@ -72,9 +75,23 @@ pub enum Refused {
     },
 }
 
+impl fmt::Display for Refused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotLeader { hint: Some(node) } => write!(f, "this node is not the leader; try {node}"),
+            Self::NotLeader { hint: None } => {
+                f.write_str("this node is not the leader and knows of none; retry later")
+            }
+        }
+    }
+}
+
+impl core::error::Error for Refused {}
+
 /// A snapshot (§7): the state of the state machine after an index. It replaces all log entries up to this index. The
 /// driver keeps the state itself; the node knows only its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Snapshot {
     /// The last index that the snapshot covers. 0 is the state before any entry, with which every node begins.
     pub last_index: Index,

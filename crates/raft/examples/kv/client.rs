@@ -1,0 +1,40 @@
+//! A client that finds the leader. It never repeats a change that may have taken effect.
+
+use std::net::SocketAddr;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::wire::{self, Frame, Request, Response};
+
+pub(crate) struct Client {
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// The position of the node that is tried first: after a success, the one that answered.
+    pub(crate) next: usize,
+}
+
+impl Client {
+    pub(crate) fn call(&mut self, request: &Request) -> Result<Option<String>, String> {
+        let (start, is_read) = (Instant::now(), matches!(request, Request::Get(_) | Request::Status));
+        let mut refusal = None;
+        while start.elapsed() < wire::TIMEOUT {
+            let address = self.addresses[self.next];
+            let mut leader = None;
+            if let Ok(stream) = wire::connect(address) {
+                match wire::write(&stream, &Frame::Client(request.clone())).and_then(|()| wire::read(&stream))
+                {
+                    Ok(Response::Ok(value)) => return Ok(value),
+                    Ok(Response::Error(reason)) => return Err(reason),
+                    Ok(Response::Retry { leader: hint, reason }) => (leader, refusal) = (hint, Some(reason)),
+                    Err(_) if is_read => {}
+                    Err(error) => {
+                        return Err(format!("{address}: {error}; the request may or may not take effect"));
+                    }
+                }
+            }
+            self.next = leader.map_or(self.next + 1, |node| node.0.into()) % self.addresses.len();
+            thread::sleep(Duration::from_millis(10));
+        }
+        let reason = refusal.unwrap_or("no node is running; start them with `kv cluster`".to_owned());
+        Err(format!("gave up after {:?}: {reason}", wire::TIMEOUT))
+    }
+}

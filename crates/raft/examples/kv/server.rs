@@ -1,0 +1,164 @@
+//! One node. A single thread owns the Raft; each connection has a thread that only moves frames.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::mpsc::{self, Sender, SyncSender};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use whitewater_raft::service::{
+    BoxError, Builder, Envelope, Error, NodeId, NodeSet, Output, Raft, RequestId, Storage,
+};
+
+use super::store::{Put, Store};
+use super::wire::{self, Frame, MAX_PUT_BYTES, Request, Response};
+
+const MAX_CONNECTIONS: usize = 256;
+const QUEUE_LENGTH: usize = 256;
+
+/// A frame, and where its response goes.
+type Input = (Frame, Sender<Response>);
+
+/// Serves until the storage fails.
+pub(crate) fn run(
+    builder: Builder,
+    storage: impl Storage<Put>,
+    listener: TcpListener,
+    addresses: &[SocketAddr],
+) -> Result<(), BoxError> {
+    let clock = Instant::now();
+    let mut raft = builder.start(clock.elapsed(), storage, Store::default())?;
+    let peers: Vec<_> = addresses.iter().copied().map(spawn_sender).collect();
+    let (inbox, inputs) = mpsc::sync_channel(QUEUE_LENGTH);
+    thread::spawn(move || accept(&listener, inbox));
+    let mut pending: BTreeMap<RequestId, (Request, Sender<Response>)> = BTreeMap::new();
+    loop {
+        // The requests of one batch share an fsync.
+        let first = inputs.recv_timeout(raft.deadline().saturating_sub(clock.elapsed()));
+        for (frame, client) in first.into_iter().chain(inputs.try_iter().take(QUEUE_LENGTH)) {
+            let result = match frame {
+                Frame::Raft(envelope) => raft.receive(clock.elapsed(), envelope),
+                Frame::Client(request) => submit(&mut raft, clock.elapsed(), &request)
+                    .map(|id| _ = pending.insert(id, (request, client.clone()))),
+            };
+            match result {
+                Err(error) if error.is_fatal() => return Err(error.into()),
+                Err(error) => _ = client.send(refusal(&error, raft.leader())),
+                Ok(()) => {}
+            }
+        }
+        raft.tick(clock.elapsed())?;
+        while let Some(output) = raft.poll()? {
+            let (id, error) = match output {
+                Output::Send(envelope) => {
+                    // Raft tolerates lost messages, so a full queue drops them.
+                    _ = peers.get(usize::from(envelope.to().0)).map(|peer| peer.try_send(envelope));
+                    continue;
+                }
+                Output::Applied { request, .. } | Output::Readable { request } | Output::Done { request } => {
+                    (request, None)
+                }
+                Output::Failed { request, error } => (request, Some(error)),
+                _ => continue,
+            };
+            if let Some((request, client)) = pending.remove(&id) {
+                let success = || Response::Ok(answer(&raft, &request));
+                _ = client.send(error.map_or_else(success, |error| refusal(&error, raft.leader())));
+            }
+        }
+    }
+}
+
+fn submit(
+    raft: &mut Raft<Store, impl Storage<Put>>,
+    now: Duration,
+    request: &Request,
+) -> Result<RequestId, Error> {
+    let (voters, learners) = (raft.members().voters.iter(), raft.members().learners.iter());
+    let other_than = |node: NodeId| move |member: &NodeId| *member != node;
+    match *request {
+        Request::Put(ref put) if put.key.len() + put.value.len() > MAX_PUT_BYTES => {
+            Err(Error::Invalid(format!("a key and its value can have at most {MAX_PUT_BYTES} bytes")))
+        }
+        Request::Put(ref put) => raft.propose(now, put.clone()),
+        Request::Get(_) | Request::Status => raft.read(now),
+        Request::AddLearner(node) if raft.members().voters.contains(node) => {
+            raft.change_members(now, voters, learners)
+        }
+        Request::AddLearner(node) => raft.change_members(now, voters, learners.chain([node])),
+        Request::Promote(node) => {
+            raft.change_members(now, voters.chain([node]), learners.filter(other_than(node)))
+        }
+        Request::Remove(node) => {
+            raft.change_members(now, voters.filter(other_than(node)), learners.filter(other_than(node)))
+        }
+    }
+}
+
+fn answer<S>(raft: &Raft<Store, S>, request: &Request) -> Option<String> {
+    let list = |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(", ");
+    match request {
+        Request::Get(key) => raft.state_machine().0.get(key).cloned(),
+        Request::Status => Some(format!(
+            "leader {}, term {}, commit index {}, voters {{{}}}, learners {{{}}}",
+            raft.id(),
+            raft.node().current_term(),
+            raft.node().commit_index(),
+            list(raft.members().voters),
+            list(raft.members().learners),
+        )),
+        Request::Put(_) | Request::AddLearner(_) | Request::Promote(_) | Request::Remove(_) => None,
+    }
+}
+
+fn refusal(error: &Error, leader: Option<NodeId>) -> Response {
+    match matches!(error, Error::NotLeader { .. } | Error::Busy | Error::LearnerBehind(_)) {
+        true => Response::Retry { leader, reason: error.to_string() },
+        false => Response::Error(error.to_string()),
+    }
+}
+
+fn accept(listener: &TcpListener, inbox: SyncSender<Input>) {
+    let inbox = Arc::new(inbox);
+    for stream in listener.incoming().flatten() {
+        if Arc::strong_count(&inbox) <= MAX_CONNECTIONS {
+            let inbox = Arc::clone(&inbox);
+            thread::spawn(move || serve_connection(&stream, &inbox));
+        }
+    }
+}
+
+/// Returns when the connection closes, stays idle, or carries an invalid frame.
+fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result<()> {
+    wire::configure(stream)?;
+    loop {
+        let (frame, (client, response)) = (wire::read(stream)?, mpsc::channel());
+        let is_request = matches!(frame, Frame::Client(_));
+        inbox.send((frame, client)).map_err(io::Error::other)?;
+        if is_request {
+            wire::write(stream, &response.recv_timeout(wire::TIMEOUT).map_err(io::Error::other)?)?;
+        }
+    }
+}
+
+/// Sends messages to one peer, and reconnects after an error.
+fn spawn_sender(address: SocketAddr) -> SyncSender<Envelope<Put>> {
+    let (sender, envelopes) = mpsc::sync_channel(QUEUE_LENGTH);
+    thread::spawn(move || {
+        while let Ok(first) = envelopes.recv() {
+            let Ok(stream) = wire::connect(address) else {
+                envelopes.try_iter().for_each(drop);
+                continue;
+            };
+            // An idle connection is closed here before the peer closes it, which would lose the next message.
+            let later = std::iter::from_fn(|| envelopes.recv_timeout(wire::TIMEOUT / 2).ok());
+            _ = [first]
+                .into_iter()
+                .chain(later)
+                .try_for_each(|envelope| wire::write(&stream, &Frame::Raft(envelope)));
+        }
+    });
+    sender
+}

@@ -1,0 +1,77 @@
+//! The protocol: each frame is a 4-byte length and a postcard value. It has no authentication and no encryption.
+
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use whitewater_raft::service::{Envelope, NodeId};
+
+use super::store::Put;
+
+/// The limit for a key and its value together.
+pub(crate) const MAX_PUT_BYTES: usize = 64 << 10;
+
+/// Enough for a message with 64 of the largest entries, or with a snapshot chunk.
+const MAX_FRAME_BYTES: usize = 5 << 20;
+
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What a node receives.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) enum Frame {
+    Raft(Envelope<Put>),
+    Client(Request),
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) enum Request {
+    Put(Put),
+    Get(String),
+    Status,
+    AddLearner(NodeId),
+    Promote(NodeId),
+    Remove(NodeId),
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) enum Response {
+    /// Success, with the value that was read.
+    Ok(Option<String>),
+    /// The request had no effect, and may succeed later or on the leader.
+    Retry { leader: Option<NodeId>, reason: String },
+    /// The request is invalid, or its outcome is unknown.
+    Error(String),
+}
+
+pub(crate) fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect_timeout(&address, Duration::from_secs(1))?;
+    configure(&stream).map(|()| stream)
+}
+
+pub(crate) fn configure(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(TIMEOUT))
+}
+
+pub(crate) fn write(mut stream: &TcpStream, value: &impl Serialize) -> io::Result<()> {
+    let body = postcard::to_stdvec(value).map_err(io::Error::other)?;
+    let length = u32::try_from(body.len()).map_err(io::Error::other)?;
+    stream.write_all(&[&length.to_be_bytes()[..], &body].concat())
+}
+
+pub(crate) fn read<T: DeserializeOwned>(mut stream: &TcpStream) -> io::Result<T> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length)?;
+    let length = u32::from_be_bytes(length) as usize;
+    if length > MAX_FRAME_BYTES {
+        return Err(io::Error::other(format!(
+            "a frame of {length} bytes exceeds the limit of {MAX_FRAME_BYTES}"
+        )));
+    }
+    let mut body = vec![0; length];
+    stream.read_exact(&mut body)?;
+    postcard::from_bytes(&body).map_err(io::Error::other)
+}

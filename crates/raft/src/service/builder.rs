@@ -1,0 +1,198 @@
+//! Validates the settings, and starts a node from its storage.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::RangeInclusive;
+use core::time::Duration;
+
+use crate::features::Features;
+use crate::members::Members;
+use crate::node::Node;
+use crate::rules::Rules;
+use crate::service::driver::{Driver, Timers};
+use crate::service::error::Error;
+use crate::service::snapshots::{Snapshots, checksum};
+use crate::service::storage::{Payload, Saved, SavedSnapshot, Storage, Update};
+use crate::service::{Raft, StateMachine, nanos};
+use crate::types::{Config, NodeId, Snapshot, Stored};
+
+const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The settings of a node. PreVote, CheckQuorum, ReadIndex and joint consensus are on by default.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Builder {
+    id: NodeId,
+    /// `None` for a node that joins.
+    voters: Option<Vec<NodeId>>,
+    heartbeat: Duration,
+    election_timeout: RangeInclusive<Duration>,
+    pre_vote: bool,
+    lease_drift: Option<u32>,
+    entries_per_message: usize,
+    entries_in_flight: u64,
+    snapshot_every: u64,
+    chunk_bytes: usize,
+    seed: u64,
+}
+
+impl Builder {
+    /// A node of a new cluster. Give all of them the same `voters`, including `id`. They are stored at the first start
+    /// and ignored afterwards; use [`Raft::change_members`] to change them.
+    pub fn new(id: NodeId, voters: impl IntoIterator<Item = NodeId>) -> Self {
+        Self { voters: Some(voters.into_iter().collect()), ..Self::joining(id) }
+    }
+
+    /// A node for an existing cluster. It waits until the leader adds it with [`Raft::change_members`].
+    pub fn joining(id: NodeId) -> Self {
+        Self {
+            id,
+            voters: None,
+            heartbeat: Duration::from_millis(100),
+            election_timeout: Duration::from_secs(1)..=Duration::from_secs(2),
+            pre_vote: true,
+            lease_drift: None,
+            entries_per_message: 64,
+            entries_in_flight: 4096,
+            snapshot_every: 10_000,
+            chunk_bytes: 1 << 20,
+            seed: 0,
+        }
+    }
+
+    /// The time between heartbeats; at most half the min election timeout. The default is 100 ms.
+    pub fn heartbeat(self, heartbeat: Duration) -> Self {
+        Self { heartbeat, ..self }
+    }
+
+    /// The range from which each election timeout is drawn. The default is 1 s to 2 s. Use the same on all nodes, and
+    /// well above the time of a round trip and an fsync.
+    pub fn election_timeout(self, election_timeout: RangeInclusive<Duration>) -> Self {
+        Self { election_timeout, ..self }
+    }
+
+    /// Whether a node asks if it could win before it starts an election (thesis §9.6). The default is true.
+    pub fn pre_vote(self, pre_vote: bool) -> Self {
+        Self { pre_vote, ..self }
+    }
+
+    /// Lets a leader serve reads without a round trip (thesis §6.4.1). Set it on all nodes. Reads can be stale if a clock
+    /// runs more than `max_drift_percent` faster than another, or stops while its machine is suspended.
+    pub fn lease_reads(self, max_drift_percent: u32) -> Self {
+        Self { lease_drift: Some(max_drift_percent), ..self }
+    }
+
+    /// The max number of entries in one message. The default is 64.
+    pub fn entries_per_message(self, entries_per_message: usize) -> Self {
+        Self { entries_per_message, ..self }
+    }
+
+    /// The max number of unacknowledged entries per follower. The default is 4,096.
+    pub fn entries_in_flight(self, entries_in_flight: u64) -> Self {
+        Self { entries_in_flight, ..self }
+    }
+
+    /// The number of applied entries at which a snapshot replaces them. The default is 10,000.
+    pub fn snapshot_every(self, snapshot_every: u64) -> Self {
+        Self { snapshot_every, ..self }
+    }
+
+    /// The max size of the snapshot data in one message. The default is 1 MiB.
+    pub fn snapshot_chunk_bytes(self, chunk_bytes: usize) -> Self {
+        Self { chunk_bytes, ..self }
+    }
+
+    /// Varies the election timeouts. This is optional, because they also depend on the node's ID and on the time.
+    pub fn seed(self, seed: u64) -> Self {
+        Self { seed, ..self }
+    }
+
+    /// Loads the storage, restores its snapshot into `state_machine`, which must be empty, and starts as a follower.
+    ///
+    /// # Errors
+    ///
+    /// If a setting is [invalid](Error::Invalid), or the stored state cannot be loaded.
+    pub fn start<M: StateMachine, S: Storage<M::Command>>(
+        self,
+        now: Duration,
+        mut storage: S,
+        state_machine: M,
+    ) -> Result<Raft<M, S>, Error> {
+        self.check().map_err(Error::Invalid)?;
+        let (stored, snapshot) = self.recover(&mut storage)?;
+        let (now, heartbeat) = (nanos(now)?, nanos(self.heartbeat)?);
+        let features = Features {
+            pre_vote: self.pre_vote,
+            check_quorum: true,
+            members: true,
+            lease_drift: self.lease_drift,
+            max_in_flight: self.entries_in_flight,
+            election_timeout_min: nanos(*self.election_timeout.start())?,
+            election_timeout_max: nanos(*self.election_timeout.end())?,
+            ..Features::default()
+        };
+        let config = Config {
+            id: self.id,
+            voters: snapshot.members.voters.iter().collect(),
+            entries_per_append: self.entries_per_message,
+            snapshot_every: self.snapshot_every,
+        };
+        let timers = Timers::new(now, heartbeat, &features, self.seed ^ u64::from(self.id.0) << 56);
+        let snapshots = Snapshots::new(self.chunk_bytes, stored.snapshot, snapshot);
+        let mut driver = Driver::new(self.id, storage, state_machine, timers, snapshots);
+        let node = Node::start_with(features, now, config, Rules::PAPER, stored, &mut driver);
+        driver.take_failure()?;
+        Ok(Raft { node, driver, requests: 0 })
+    }
+
+    fn check(&self) -> Result<(), String> {
+        let (id, heartbeat, (min, max)) =
+            (self.id, self.heartbeat, self.election_timeout.clone().into_inner());
+        if self.voters.as_ref().is_some_and(|voters| !voters.contains(&id)) {
+            return Err(format!("{id:?} is not among the voters; add it, or use `Builder::joining`"));
+        }
+        if min >= max || max > MAX_TIMEOUT {
+            return Err(format!(
+                "election_timeout is {min:?} to {max:?}; the max must be above the min, and at most a day"
+            ));
+        }
+        if heartbeat.is_zero() || heartbeat > min / 2 {
+            let limit = "above 0, and at most half the min election timeout";
+            return Err(format!("heartbeat is {heartbeat:?}; it must be {limit}, which is {min:?}"));
+        }
+        let counts = [
+            ("entries_per_message", self.entries_per_message as u64),
+            ("entries_in_flight", self.entries_in_flight),
+            ("snapshot_every", self.snapshot_every),
+            ("snapshot_chunk_bytes", self.chunk_bytes as u64),
+        ];
+        let zero = counts.iter().find(|(_, count)| *count == 0);
+        zero.map_or(Ok(()), |(name, _)| Err(format!("{name} is 0; it must be at least 1")))
+    }
+
+    /// Loads the stored state, and stores the initial voters if there is none.
+    fn recover<C>(
+        &self,
+        storage: &mut impl Storage<C>,
+    ) -> Result<(Stored<Payload<C>>, SavedSnapshot), Error> {
+        let saved = storage.load().map_err(Error::Storage)?;
+        saved.check()?;
+        let Saved { hard_state, snapshot, entries } = saved;
+        let is_new = snapshot.is_none();
+        let members = Members::of(self.voters.as_deref().unwrap_or_default());
+        let snapshot = snapshot.unwrap_or(SavedSnapshot { members, ..SavedSnapshot::default() });
+        if is_new {
+            storage
+                .write(Update { hard_state: None, snapshot: Some(&snapshot), suffix: None })
+                .map_err(Error::Storage)?;
+        }
+        // What a killed process has written can be readable without being durable.
+        storage.sync().map_err(Error::Storage)?;
+        let SavedSnapshot { last_index, last_term, .. } = snapshot;
+        let entries =
+            entries.into_iter().filter(|(index, _)| *index > last_index).map(|(_, entry)| entry).collect();
+        let name = Snapshot { last_index, last_term, state: checksum(&snapshot.data) };
+        Ok((Stored { hard_state, snapshot: name, entries }, snapshot))
+    }
+}

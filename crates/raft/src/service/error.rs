@@ -1,0 +1,109 @@
+//! Why a call or a request failed.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use core::fmt;
+use core::time::Duration;
+
+use crate::reconfigure::Unchanged;
+use crate::types::{NodeId, Refused};
+
+/// An error of your storage or state machine. `?` converts any error to it.
+pub type BoxError = Box<dyn core::error::Error + Send + Sync>;
+
+/// Why a call or a request failed. The node keeps running, unless the error [is fatal](Error::is_fatal).
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Error {
+    /// A setting or an argument is not valid. The text says which, and what is.
+    Invalid(String),
+    /// `now` is earlier than in a previous call. The call had no effect.
+    ClockWentBack {
+        /// The difference.
+        by: Duration,
+    },
+    /// Only the leader accepts requests. The request had no effect, so it can be retried.
+    NotLeader {
+        /// The node to try next, if one is known.
+        hint: Option<NodeId>,
+    },
+    /// A membership change or a transfer is in progress, or the leader has not yet committed an entry. Retry later.
+    Busy,
+    /// This learner must catch up before it can vote. Retry later.
+    LearnerBehind(NodeId),
+    /// The node stopped leading before the request was committed. **It may still take effect.**
+    OutcomeUnknown,
+    /// The transfer target did not take over within the max election timeout. It may still be elected.
+    TransferAborted,
+    /// The storage failed. Fatal.
+    Storage(BoxError),
+    /// The storage returned a state that no node can have written. Fatal.
+    Corrupt(String),
+    /// The state machine could not restore a snapshot. Fatal.
+    Restore(BoxError),
+    /// An earlier call returned a fatal error. Fatal.
+    Stopped,
+}
+
+impl Error {
+    /// Returns true if the node has stopped for good, because its memory and its storage may differ. Start a new one.
+    #[must_use]
+    pub fn is_fatal(&self) -> bool {
+        matches!(self, Self::Storage(_) | Self::Corrupt(_) | Self::Restore(_) | Self::Stopped)
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Invalid(why) => f.write_str(why),
+            Self::ClockWentBack { by } => write!(f, "the time went back by {by:?}; use a monotonic clock"),
+            &Self::NotLeader { hint } => Refused::NotLeader { hint }.fmt(f),
+            Self::Busy => {
+                f.write_str("an election, membership change or transfer is not complete; retry later")
+            }
+            Self::LearnerBehind(node) => {
+                write!(f, "learner {node} must catch up before it can vote; retry later")
+            }
+            Self::OutcomeUnknown => {
+                f.write_str("leadership was lost; the request may or may not take effect")
+            }
+            Self::TransferAborted => f.write_str("the transfer target did not become leader in time"),
+            Self::Storage(error) => write!(f, "the storage failed: {error}"),
+            Self::Corrupt(why) => write!(f, "the stored state is inconsistent: {why}"),
+            Self::Restore(error) => write!(f, "the state machine could not restore a snapshot: {error}"),
+            Self::Stopped => {
+                f.write_str("the node has stopped after a fatal error; start it again from its storage")
+            }
+        }
+    }
+}
+
+impl core::error::Error for Error {}
+
+impl From<Refused> for Error {
+    fn from(Refused::NotLeader { hint }: Refused) -> Self {
+        Self::NotLeader { hint }
+    }
+}
+
+impl fmt::Display for Unchanged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Error::from(*self).fmt(f)
+    }
+}
+
+impl core::error::Error for Unchanged {}
+
+impl From<Unchanged> for Error {
+    fn from(reason: Unchanged) -> Self {
+        match reason {
+            Unchanged::NotLeader { hint } => Self::NotLeader { hint },
+            Unchanged::TooEarly => Self::Busy,
+            Unchanged::Behind(node) => Self::LearnerBehind(node),
+            Unchanged::Impossible => Self::Invalid(
+                "a configuration needs a voter, and no node can be both voter and learner".into(),
+            ),
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! What a node keeps on disk.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec::Vec;
+
+use crate::effects::Suffix;
+use crate::members::Members;
+use crate::service::error::{BoxError, Error};
+use crate::types::{Entry, HardState, Index, Term};
+
+/// The content of a log entry that is not a no-op.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Payload<C> {
+    /// A command for the state machine.
+    Command(C),
+    /// A configuration (§6). It is boxed, so that it does not enlarge every entry.
+    Members(Box<Members>),
+}
+
+/// An entry of the log, for commands of type `C`.
+pub type LogEntry<C> = Entry<Payload<C>>;
+
+/// Durable storage for one node. Any error stops the node.
+pub trait Storage<C> {
+    /// Returns everything that was written, or [`Saved::default`] at the first start.
+    ///
+    /// # Errors
+    ///
+    /// If the state cannot be read. Never return an empty state instead: the node would forget its promises.
+    fn load(&mut self) -> Result<Saved<C>, BoxError>;
+
+    /// Writes an update. A crash before the next [`sync`](Self::sync) may lose it, but only as a whole, and together
+    /// with all later updates.
+    ///
+    /// # Errors
+    ///
+    /// If the write fails.
+    fn write(&mut self, update: Update<'_, C>) -> Result<(), BoxError>;
+
+    /// Blocks until everything that was loaded or written is durable.
+    ///
+    /// # Errors
+    ///
+    /// If that cannot be guaranteed.
+    fn sync(&mut self) -> Result<(), BoxError>;
+}
+
+/// One atomic change of the stored state. Carry out its parts in the order of these methods.
+#[derive(Debug)]
+pub struct Update<'a, C> {
+    pub(super) hard_state: Option<HardState>,
+    pub(super) snapshot: Option<&'a SavedSnapshot>,
+    pub(super) suffix: Option<Suffix<'a, Payload<C>>>,
+}
+
+impl<'a, C> Update<'a, C> {
+    /// The new term and vote, if they have changed.
+    #[must_use]
+    pub fn hard_state(&self) -> Option<HardState> {
+        self.hard_state
+    }
+
+    /// A snapshot that replaces the stored one. The entries up to its last index can be deleted.
+    #[must_use]
+    pub fn snapshot(&self) -> Option<&'a SavedSnapshot> {
+        self.snapshot
+    }
+
+    /// The index from which all stored entries must be deleted.
+    #[must_use]
+    pub fn truncate_from(&self) -> Option<Index> {
+        self.suffix.map(|suffix| suffix.from)
+    }
+
+    /// The entries to append, with their indexes.
+    pub fn entries(&self) -> impl Iterator<Item = (Index, &'a LogEntry<C>)> + use<'a, C> {
+        let Suffix { from, entries } = self.suffix.unwrap_or(Suffix { from: 0, entries: &[] });
+        (from..).zip(entries)
+    }
+}
+
+/// The state machine and the configuration as of an entry (§7). A node's first update is the snapshot at index 0, which
+/// has the initial voters and no data.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct SavedSnapshot {
+    /// The last index that it covers.
+    pub last_index: Index,
+    /// The term of that entry.
+    pub last_term: Term,
+    /// The configuration at that index.
+    pub members: Members,
+    /// The result of [`StateMachine::snapshot`](crate::service::StateMachine::snapshot).
+    pub data: Vec<u8>,
+}
+
+/// The stored state of a node. To build one, start with the default and assign its fields.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Saved<C> {
+    /// The latest term and vote.
+    pub hard_state: HardState,
+    /// The latest snapshot.
+    pub snapshot: Option<SavedSnapshot>,
+    /// The log, in order. Entries that the snapshot covers are ignored.
+    pub entries: Vec<(Index, LogEntry<C>)>,
+}
+
+impl<C> Default for Saved<C> {
+    fn default() -> Self {
+        Self { hard_state: HardState::default(), snapshot: None, entries: Vec::new() }
+    }
+}
+
+impl<C> Saved<C> {
+    /// Detects a storage that has lost part of what was written.
+    pub(super) fn check(&self) -> Result<(), Error> {
+        let corrupt = |why| Err(Error::Corrupt(why));
+        let Some(snapshot) = &self.snapshot else {
+            let is_new = self.hard_state == HardState::default() && self.entries.is_empty();
+            return if is_new { Ok(()) } else { corrupt("there is a term or a log, but no snapshot".into()) };
+        };
+        let (mut last_index, mut last_term) = (snapshot.last_index, snapshot.last_term);
+        for (index, entry) in self.entries.iter().skip_while(|(index, _)| *index <= snapshot.last_index) {
+            if Some(*index) != last_index.checked_add(1) || entry.term < last_term {
+                let term = entry.term;
+                return corrupt(format!(
+                    "entry {index} (term {term}) follows index {last_index} (term {last_term})"
+                ));
+            }
+            (last_index, last_term) = (*index, entry.term);
+        }
+        let term = self.hard_state.current_term;
+        if term < last_term {
+            return corrupt(format!("the current term is {term}, but the log ends in term {last_term}"));
+        }
+        Ok(())
+    }
+}
+
+/// A storage for tests, which is lost when the process ends.
+#[derive(Clone, Debug)]
+pub struct MemoryStorage<C>(Saved<C>);
+
+impl<C> Default for MemoryStorage<C> {
+    fn default() -> Self {
+        Self(Saved::default())
+    }
+}
+
+impl<C: Clone> Storage<C> for MemoryStorage<C> {
+    fn load(&mut self) -> Result<Saved<C>, BoxError> {
+        Ok(self.0.clone())
+    }
+
+    fn write(&mut self, update: Update<'_, C>) -> Result<(), BoxError> {
+        let Saved { hard_state, snapshot, entries } = &mut self.0;
+        *hard_state = update.hard_state().unwrap_or(*hard_state);
+        if let Some(new) = update.snapshot() {
+            entries.retain(|(index, _)| *index > new.last_index);
+            *snapshot = Some(new.clone());
+        }
+        if let Some(from) = update.truncate_from() {
+            while entries.pop_if(|(index, _)| *index >= from).is_some() {}
+        }
+        entries.extend(update.entries().map(|(index, entry)| (index, entry.clone())));
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result<(), BoxError> {
+        Ok(())
+    }
+}
