@@ -30,6 +30,7 @@ test: ## format, all Rust tests, many seeds of every scenario, and every planted
 	@.ci/summary
 test-campaigns:
 	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
+	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3
 # `packages` comes last, because it replaces the tested command with an unoptimised one.
 test-all: test lint api test-variants test-noraft ## everything that CI runs

@@ -108,6 +108,13 @@ pub const SYSTEMS: &[Listed] = &[
         ],
         runner: runner!(raft_rs::RaftRs),
     },
+    Listed {
+        name: "whitewater-service",
+        about: "The built-in Raft through the API that services use, with CheckQuorum always on.",
+        version: env!("CARGO_PKG_VERSION"),
+        supports: &["the options of whitewater, except single_changes, recover_wiped and planted bugs"],
+        runner: runner!(whitewater::service::Service),
+    },
 ];
 
 /// Published libraries, each behind a Cargo feature. They are not expected to pass every scenario: most have

@@ -5,6 +5,7 @@
 //! | CPU time for each find of a planted bug | `finds` |
 //! | seeds a second | `campaign` |
 //! | the parts of the simulator, and other people's Raft | `layers` |
+//! | the node alone, beside raft-rs | `node` |
 //! | the same Raft on another simulator | `turmoil_cluster` |
 //! | one dial turned at a time | `growth` |
 //! | bytes and allocations | `memory` |
@@ -26,6 +27,8 @@ mod finds;
 mod growth;
 mod layers;
 mod memory;
+#[cfg(feature = "raft-rs")]
+mod node;
 mod page;
 mod plans;
 mod plot;
@@ -53,6 +56,8 @@ fn main() {
     add(campaign::table(&[("campaign/default", &default), ("campaign/night", &night)]));
     add(layers());
     add(peers());
+    #[cfg(feature = "raft-rs")]
+    add(node::table());
     #[cfg(feature = "bench-turmoil")]
     add(layers::simulators());
     let growth = [growth::nodes(), growth::log(), growth::rate(), growth::faults()];

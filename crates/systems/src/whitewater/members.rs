@@ -20,7 +20,7 @@ pub(super) fn set_of(bits: u64) -> NodeSet {
 }
 
 /// Reverses [`shown`].
-fn members(shown: Membership) -> Members {
+pub(super) fn members(shown: Membership) -> Members {
     let Membership { voters, outgoing, learners } = shown;
     Members { voters: set_of(voters), outgoing: set_of(outgoing), learners: set_of(learners) }
 }

@@ -9,6 +9,7 @@
 //! | the options in a scenario | `options` |
 //! | messages as a driver with a mistake passes them | `faulty_messages` |
 //! | the steps that a planted mistake changes | `bug_steps` |
+//! | the same node behind its service API, as a second system | `service` |
 //! | messages in the form that the world transports | `wire` |
 //!
 //! The node and the world have almost the same effects, so the adapter mostly converts types. A planted bug either
@@ -21,6 +22,7 @@ mod effects;
 mod faulty_messages;
 mod members;
 mod options;
+pub(crate) mod service;
 mod tables;
 mod wire;
 
@@ -151,12 +153,7 @@ impl System for Whitewater {
     }
 
     fn abilities(&self) -> &'static [Ability] {
-        match (self.options.lease_reads, self.options.members > 0) {
-            (false, false) => &[Ability::Snapshots, Ability::Transfer],
-            (true, false) => &[Ability::Snapshots, Ability::Transfer, Ability::Leases],
-            (false, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Members],
-            (true, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Leases, Ability::Members],
-        }
+        self.options.abilities()
     }
 }
 
@@ -410,21 +407,26 @@ impl Server {
     }
 }
 
+#[inline]
+fn observe<C>(node: &Node<C>) -> Observation {
+    let role = match node.role() {
+        raft::Role::Follower => Role::Follower,
+        raft::Role::Candidate => Role::Candidate,
+        raft::Role::Leader => Role::Leader,
+    };
+    Observation {
+        role,
+        term: node.current_term(),
+        commit_index: node.commit_index(),
+        last_applied: node.last_applied(),
+        last_index: node.log().last_index(),
+        changed_from: node.log().changed_from(),
+    }
+}
+
 impl Observe for Server {
     fn look(&self) -> Observation {
-        let role = match self.node.role() {
-            raft::Role::Follower => Role::Follower,
-            raft::Role::Candidate => Role::Candidate,
-            raft::Role::Leader => Role::Leader,
-        };
-        Observation {
-            role,
-            term: self.node.current_term(),
-            commit_index: self.node.commit_index(),
-            last_applied: self.node.last_applied(),
-            last_index: self.node.log().last_index(),
-            changed_from: self.node.log().changed_from(),
-        }
+        observe(&self.node)
     }
 
     fn entry(&self, index: Index) -> Entry {

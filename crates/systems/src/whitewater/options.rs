@@ -6,7 +6,7 @@ use whitewater_check::types::Nanos;
 use whitewater_raft::features::Features;
 use whitewater_raft::types::NodeId;
 use whitewater_sim::plan::{MEMBERS, SystemConfig};
-use whitewater_sim::replica::{StartState, Unsupported};
+use whitewater_sim::replica::{Ability, StartState, Unsupported};
 
 /// The option that disables planted bugs after the given step. It also records every step that a bug affects,
 /// which makes the run several times slower.
@@ -157,6 +157,15 @@ impl Options {
     /// How long a leader leads without a majority: it counts the votes with every heartbeat.
     pub(super) fn leads_unheard(&self, boot: &StartState<'_>) -> Option<Nanos> {
         self.check_quorum.then(|| boot.election_timeout.1 + 2 * boot.heartbeat)
+    }
+
+    pub(super) fn abilities(&self) -> &'static [Ability] {
+        match (self.lease_reads, self.members > 0) {
+            (false, false) => &[Ability::Snapshots, Ability::Transfer],
+            (true, false) => &[Ability::Snapshots, Ability::Transfer, Ability::Leases],
+            (false, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Members],
+            (true, true) => &[Ability::Snapshots, Ability::Transfer, Ability::Leases, Ability::Members],
+        }
     }
 
     /// Returns true if the node needs to know the time.

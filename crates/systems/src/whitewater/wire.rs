@@ -86,7 +86,7 @@ impl Wire {
 
 /// The content of a message, for the checks.
 #[inline(always)]
-pub(super) fn brief(message: &Message<'_, Command>) -> MessageInfo {
+pub(super) fn brief<C>(message: &Message<'_, C>) -> MessageInfo {
     let brief = MessageInfo { term: message.term, ..MessageInfo::default() };
     match message.body {
         Body::RequestVote { .. } => MessageInfo { kind: Kind::RequestVote, ..brief },
