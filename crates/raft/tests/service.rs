@@ -107,7 +107,7 @@ impl Cluster {
 fn invalid_settings_are_named() {
     let new = || Builder::new(IDS[0], IDS);
     for (builder, expected) in [
-        (Builder::new(NodeId(7), IDS), "NodeId(7) is not among the voters"),
+        (Builder::new(NodeId(7), IDS), "n8, which is NodeId(7), is not among the voters"),
         (new().election_timeout(Duration::ZERO..=Duration::ZERO), "election_timeout is 0ns to 0ns"),
         (new().election_timeout(500 * MS..=500 * MS), "the max must be above the min"),
         (new().election_timeout(MS..=Duration::MAX), "at most a day"),
@@ -195,6 +195,12 @@ fn a_restart_keeps_the_stored_voters_and_rejects_an_inconsistent_storage() {
         error(|saved| _ = saved.entries.remove(0)).ends_with("entry 2 (term 1) follows index 0 (term 0)")
     );
     assert!(error(|saved| saved.snapshot = None).ends_with("but no snapshot"));
+    assert!(
+        error(|saved| saved.snapshot.as_mut().unwrap().members = Default::default())
+            .contains("snapshot differs")
+    );
+    let other = Builder::joining(IDS[1]).start(MS, disk, Bytes::default()).unwrap_err();
+    assert!(other.to_string().ends_with("it belongs to n1, and this node is n2"), "{other}");
 }
 
 #[test]
@@ -210,4 +216,52 @@ fn chunks_of_leaders_with_different_chunk_sizes_are_not_mixed() {
     cluster.deliver(without_n3);
     (0..5).for_each(|_| cluster.heartbeat(1, |_| true));
     assert_eq!(cluster.nodes[2].state_machine().0, Vec::from_iter(0..18));
+}
+
+#[test]
+fn a_new_node_must_be_a_learner_first() {
+    let mut cluster = Cluster::new(|builder, _| builder);
+    let error = cluster.nodes[0].change_members(cluster.now, [IDS[0], NodeId(7)], []).unwrap_err();
+    assert!(error.to_string().starts_with("n8 is not a member"), "{error}");
+    cluster.nodes[0].change_members(cluster.now, IDS, [NodeId(7)]).unwrap();
+    cluster.deliver(|envelope| IDS.contains(&envelope.to()));
+    let promoted = cluster.nodes[0].change_members(cluster.now, [IDS[0], NodeId(7)], []);
+    assert!(matches!(promoted, Err(Error::LearnerBehind(NodeId(7)))), "{promoted:?}");
+}
+
+#[test]
+fn a_restarted_follower_honours_a_lease_without_using_leases() {
+    let mut cluster = Cluster::new(|builder, id| if id == IDS[0] { builder.lease_reads(0) } else { builder });
+    cluster.heartbeat(0, |_| true);
+    for id in [IDS[1], IDS[2]] {
+        let disk = cluster.nodes.remove(1).into_storage();
+        cluster.nodes.push(Builder::new(id, IDS).start(cluster.now, disk, Bytes::default()).unwrap());
+    }
+    cluster.nodes[1].campaign(cluster.now).unwrap();
+    cluster.deliver(|envelope| envelope.to() != IDS[0]);
+    assert_eq!(cluster.nodes[1].node().role(), Role::Follower);
+}
+
+#[test]
+fn a_wiped_node_that_joins_does_not_vote_and_a_lost_commit_is_fatal() {
+    let mut cluster = Cluster::new(|builder, _| builder);
+    cluster.nodes[0].propose(cluster.now, 1).unwrap();
+    cluster.deliver(|envelope| envelope.to() != IDS[2]);
+    for (builder, role) in
+        [(Builder::joining(IDS[1]), Role::Follower), (Builder::new(IDS[1], IDS), Role::Leader)]
+    {
+        cluster.nodes[1] = builder.start(MS, Disk::default(), Bytes::default()).unwrap();
+        cluster.now += 5_000 * MS;
+        cluster.nodes[2].campaign(cluster.now).unwrap();
+        cluster.deliver(|envelope| envelope.to() != IDS[0]);
+        assert_eq!(cluster.nodes[2].node().role(), role);
+    }
+    cluster.nodes[2].tick(cluster.now + 100 * MS).unwrap();
+    let mut results = Vec::new();
+    while let Some(Output::Send(envelope)) =
+        [2, 0].into_iter().find_map(|node| cluster.nodes[node].poll().ok()?)
+    {
+        results.push(cluster.nodes[usize::from(envelope.to().0)].receive(cluster.now + 100 * MS, envelope));
+    }
+    assert!(results.iter().any(|result| matches!(result, Err(Error::Diverged(2)))), "{results:?}");
 }

@@ -24,7 +24,9 @@ impl Client {
                 {
                     Ok(Response::Ok(value)) => return Ok(value),
                     Ok(Response::Error(reason)) => return Err(reason),
-                    Ok(Response::Retry { leader: hint, reason }) => (leader, refusal) = (hint, Some(reason)),
+                    Ok(Response::Retry { leader: hint, reason }) => {
+                        (leader, refusal) = (hint, Some(format!("{address}: {reason}")))
+                    }
                     Err(_) if is_read => {}
                     Err(error) => {
                         return Err(format!("{address}: {error}; the request may or may not take effect"));

@@ -31,14 +31,19 @@ impl Disk {
             #[cfg(unix)]
             fs::File::open(folder)?.sync_all()?;
         }
-        Ok(Self { open: None, database: Database::open(path)? })
+        // redb panics on some kinds of damage.
+        let database =
+            std::panic::catch_unwind(|| Database::open(path)).map_err(|_| "the file is damaged")??;
+        Ok(Self { open: None, database })
     }
 
     fn transaction(&mut self) -> Result<&WriteTransaction, BoxError> {
-        let open = match self.open.take() {
+        let mut open = match self.open.take() {
             Some(open) => open,
             None => self.database.begin_write()?,
         };
+        // Otherwise redb takes a damaged last commit for an interrupted one, and silently rolls it back.
+        open.set_two_phase_commit(true);
         Ok(self.open.insert(open))
     }
 }

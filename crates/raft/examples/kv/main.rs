@@ -47,10 +47,10 @@ struct Arguments {
     #[arg(long, global = true, default_value = "kv-data")]
     data: PathBuf,
     /// Min election timeout in milliseconds
-    #[arg(long, global = true, default_value_t = 1000)]
+    #[arg(long, global = true, default_value_t = 1000, value_parser = value_parser!(u32).range(10..=600_000))]
     election_ms: u32,
     /// Number of entries between snapshots
-    #[arg(long, global = true, default_value_t = 10_000)]
+    #[arg(long, global = true, default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     snapshot_every: u64,
 }
 
@@ -129,7 +129,9 @@ fn run<S: Storage<Put> + 'static>(open: fn(&Path) -> Result<S, BoxError>) -> Res
         Command::Status => println!("{}", client.call(&Request::Status)?.unwrap_or_default()),
         Command::Add { node } => {
             client.call(&Request::AddLearner(arguments.node(*node)?))?;
-            client.call(&Request::Promote(arguments.node(*node)?))?;
+            let promoted = client.call(&Request::Promote(arguments.node(*node)?));
+            promoted
+                .map_err(|error| format!("node {node} was added as a learner, but not promoted: {error}"))?;
         }
         Command::Remove { node } => _ = client.call(&Request::Remove(arguments.node(*node)?))?,
     }

@@ -12,8 +12,8 @@ use crate::node::Node;
 use crate::rules::Rules;
 use crate::service::driver::{Driver, Timers};
 use crate::service::error::Error;
-use crate::service::snapshots::{Snapshots, checksum};
-use crate::service::storage::{Payload, Saved, SavedSnapshot, Storage, Update};
+use crate::service::snapshots::Snapshots;
+use crate::service::storage::{Payload, Saved, SavedSnapshot, Storage, Update, checksum};
 use crate::service::{Raft, StateMachine, nanos};
 use crate::types::{Config, NodeId, Snapshot, Stored};
 
@@ -44,7 +44,8 @@ impl Builder {
         Self { voters: Some(voters.into_iter().collect()), ..Self::joining(id) }
     }
 
-    /// A node for an existing cluster. It waits until the leader adds it with [`Raft::change_members`].
+    /// A node for an existing cluster. The leader must add it with [`Raft::change_members`]. If it replaces a node that
+    /// has lost its storage, start it only after the removal of that node is done.
     pub fn joining(id: NodeId) -> Self {
         Self {
             id,
@@ -77,8 +78,9 @@ impl Builder {
         Self { pre_vote, ..self }
     }
 
-    /// Lets a leader serve reads without a round trip (thesis §6.4.1). Set it on all nodes. Reads can be stale if a clock
-    /// runs more than `max_drift_percent` faster than another, or stops while its machine is suspended.
+    /// Lets this node serve reads without a round trip while it leads (thesis §6.4.1). Reads can be stale if a clock runs
+    /// more than `max_drift_percent` faster than another or stops during a suspend, or if another node has a lower min
+    /// election timeout. Switch leases off before you change that timeout.
     pub fn lease_reads(self, max_drift_percent: u32) -> Self {
         Self { lease_drift: Some(max_drift_percent), ..self }
     }
@@ -93,7 +95,7 @@ impl Builder {
         Self { entries_in_flight, ..self }
     }
 
-    /// The number of applied entries at which a snapshot replaces them. The default is 10,000.
+    /// Takes a snapshot whenever this many entries have been applied since the last one. The default is 10,000.
     pub fn snapshot_every(self, snapshot_every: u64) -> Self {
         Self { snapshot_every, ..self }
     }
@@ -141,7 +143,9 @@ impl Builder {
         let timers = Timers::new(now, heartbeat, &features, self.seed ^ u64::from(self.id.0) << 56);
         let snapshots = Snapshots::new(self.chunk_bytes, stored.snapshot, snapshot);
         let mut driver = Driver::new(self.id, storage, state_machine, timers, snapshots);
-        let node = Node::start_with(features, now, config, Rules::PAPER, stored, &mut driver);
+        // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
+        let rules = Rules { heard_before: |_| true, ..Rules::PAPER };
+        let node = Node::start_with(features, now, config, rules, stored, &mut driver);
         driver.take_failure()?;
         Ok(Raft { node, driver, requests: 0 })
     }
@@ -150,7 +154,9 @@ impl Builder {
         let (id, heartbeat, (min, max)) =
             (self.id, self.heartbeat, self.election_timeout.clone().into_inner());
         if self.voters.as_ref().is_some_and(|voters| !voters.contains(&id)) {
-            return Err(format!("{id:?} is not among the voters; add it, or use `Builder::joining`"));
+            return Err(format!(
+                "{id}, which is {id:?}, is not among the voters; add it, or use `Builder::joining`"
+            ));
         }
         if min >= max || max > MAX_TIMEOUT {
             return Err(format!(
@@ -177,11 +183,11 @@ impl Builder {
         storage: &mut impl Storage<C>,
     ) -> Result<(Stored<Payload<C>>, SavedSnapshot), Error> {
         let saved = storage.load().map_err(Error::Storage)?;
-        saved.check()?;
+        saved.check(self.id)?;
         let Saved { hard_state, snapshot, entries } = saved;
         let is_new = snapshot.is_none();
         let members = Members::of(self.voters.as_deref().unwrap_or_default());
-        let snapshot = snapshot.unwrap_or(SavedSnapshot { members, ..SavedSnapshot::default() });
+        let snapshot = snapshot.unwrap_or_else(|| SavedSnapshot::new(self.id, (0, 0), members, Vec::new()));
         if is_new {
             storage
                 .write(Update { hard_state: None, snapshot: Some(&snapshot), suffix: None })

@@ -11,8 +11,8 @@ use crate::message::Message;
 use crate::node::Node;
 use crate::service::envelope::Envelope;
 use crate::service::error::Error;
-use crate::service::snapshots::{Chunk, Snapshots, checksum};
-use crate::service::storage::{LogEntry, Payload, Storage, Update};
+use crate::service::snapshots::{Chunk, Snapshots};
+use crate::service::storage::{LogEntry, Payload, Storage, Update, checksum};
 use crate::service::{Output, RequestId, StateMachine};
 use crate::types::{Index, NodeId, Refused, Role, Snapshot};
 
@@ -53,6 +53,8 @@ pub(super) struct Driver<M: StateMachine, S> {
     /// The leader's writes that wait for a sync, by their last index.
     pub(super) unsynced: VecDeque<Index>,
     is_dirty: bool,
+    /// The commit index before this step.
+    committed: Index,
     /// The requests in progress.
     pub(super) proposals: VecDeque<(Index, RequestId)>,
     pub(super) changes: Vec<(Members, RequestId)>,
@@ -80,6 +82,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
             outputs: VecDeque::new(),
             unsynced: VecDeque::new(),
             is_dirty: false,
+            committed: 0,
             proposals: VecDeque::new(),
             changes: Vec::new(),
             transfer: None,
@@ -96,6 +99,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
 
     /// Ends the requests that this step has completed or cut off, and drops unused snapshots.
     pub(super) fn end_step(&mut self, node: &Node<Payload<M::Command>>) {
+        self.committed = node.commit_index();
         let (leads, outputs) = (node.role() == Role::Leader, &mut self.outputs);
         let unknown = |request| Output::Failed { request, error: Error::OutcomeUnknown };
         self.changes.retain(|&(members, request)| {
@@ -115,8 +119,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
 
 impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for Driver<M, S> {
     fn write(&mut self, Record { hard_state, snapshot, suffix }: Record<'_, Payload<M::Command>>) {
+        if let Some(from) = suffix.map(|suffix| suffix.from).filter(|from| *from <= self.committed) {
+            self.failure.get_or_insert(Error::Diverged(from));
+        }
         if self.failure.is_none() {
-            let snapshot = snapshot.and_then(|name| self.snapshots.keep(name));
+            let snapshot = snapshot.and_then(|name| self.snapshots.keep(self.id, name));
             self.failure =
                 self.storage.write(Update { hard_state, snapshot, suffix }).err().map(Error::Storage);
             self.is_dirty = true;

@@ -6,7 +6,7 @@ use core::fmt;
 use core::time::Duration;
 
 use crate::reconfigure::Unchanged;
-use crate::types::{NodeId, Refused};
+use crate::types::{Index, NodeId, Refused};
 
 /// An error of your storage or state machine. `?` converts any error to it.
 pub type BoxError = Box<dyn core::error::Error + Send + Sync>;
@@ -24,7 +24,7 @@ pub enum Error {
     },
     /// Only the leader accepts requests. The request had no effect, so it can be retried.
     NotLeader {
-        /// The node to try next, if one is known.
+        /// The leader or the target of its transfer, if known. It may be down; then try any node after a delay.
         hint: Option<NodeId>,
     },
     /// A membership change or a transfer is in progress, or the leader has not yet committed an entry. Retry later.
@@ -39,6 +39,9 @@ pub enum Error {
     Storage(BoxError),
     /// The storage returned a state that no node can have written. Fatal.
     Corrupt(String),
+    /// The leader has another entry at this index than the one that this node knows to be committed. Some node has lost
+    /// stored state, and an acknowledged command may be lost. Fatal.
+    Diverged(Index),
     /// The state machine could not restore a snapshot. Fatal.
     Restore(BoxError),
     /// An earlier call returned a fatal error. Fatal.
@@ -49,7 +52,10 @@ impl Error {
     /// Returns true if the node has stopped for good, because its memory and its storage may differ. Start a new one.
     #[must_use]
     pub fn is_fatal(&self) -> bool {
-        matches!(self, Self::Storage(_) | Self::Corrupt(_) | Self::Restore(_) | Self::Stopped)
+        matches!(
+            self,
+            Self::Storage(_) | Self::Corrupt(_) | Self::Diverged(_) | Self::Restore(_) | Self::Stopped
+        )
     }
 }
 
@@ -71,6 +77,9 @@ impl fmt::Display for Error {
             Self::TransferAborted => f.write_str("the transfer target did not become leader in time"),
             Self::Storage(error) => write!(f, "the storage failed: {error}"),
             Self::Corrupt(why) => write!(f, "the stored state is inconsistent: {why}"),
+            Self::Diverged(index) => {
+                write!(f, "the leader contradicts committed entry {index}; a node has lost its storage")
+            }
             Self::Restore(error) => write!(f, "the state machine could not restore a snapshot: {error}"),
             Self::Stopped => {
                 f.write_str("the node has stopped after a fatal error; start it again from its storage")
@@ -101,9 +110,9 @@ impl From<Unchanged> for Error {
             Unchanged::NotLeader { hint } => Self::NotLeader { hint },
             Unchanged::TooEarly => Self::Busy,
             Unchanged::Behind(node) => Self::LearnerBehind(node),
-            Unchanged::Impossible => Self::Invalid(
-                "a configuration needs a voter, and no node can be both voter and learner".into(),
-            ),
+            Unchanged::Impossible => {
+                Self::Invalid("the voters are empty, or include one of the learners".into())
+            }
         }
     }
 }

@@ -76,7 +76,7 @@ pub trait StateMachine {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(u64);
 
-/// What the node has for its caller. `C` is the type of commands, and `R` that of their results.
+/// An output of [`Raft::poll`]. `C` is the type of commands, and `R` that of their results.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Output<C, R> {
@@ -130,7 +130,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// # Errors
     ///
-    /// Only those of [every event](Self).
+    /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
     pub fn tick(&mut self, now: Duration) -> Result<(), Error> {
         self.step(now, |node, driver| match node.role() {
             _ if driver.timers.now < driver.timers.deadline => {}
@@ -156,6 +156,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 driver.snapshots.current = Some(*chunk);
             }
             let message = envelope.message();
+            // A node that joins is a learner first, so only one that has lost its storage is asked for a vote this early.
+            let is_new = || node.log().last_index() == 0 && node.state().members.voters.is_empty();
+            if message.body.candidate_log().is_some() && is_new() {
+                return;
+            }
             if driver.snapshots.accepts(&message.body, node.pieces.incoming) {
                 node.receive(envelope.from(), message, driver);
             } else {
@@ -187,8 +192,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         self.request(now, |node, driver, request| Ok(node.read(request.0, driver)?))
     }
 
-    /// Replaces the configuration. [`Output::Done`] or [`Output::Failed`] follows. Add a new node as a learner first, so
-    /// that the cluster does not depend on it while it catches up.
+    /// Replaces the configuration. [`Output::Done`] or [`Output::Failed`] follows. A new node must be a learner and catch
+    /// up before it can be a voter, so that the cluster never depends on a node that is not running.
     ///
     /// # Errors
     ///
@@ -201,6 +206,14 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ) -> Result<RequestId, Error> {
         let (voters, learners) = (NodeSet::from_iter(voters), NodeSet::from_iter(learners));
         self.request(now, |node, driver, request| {
+            let members = node.state().members.everybody();
+            if let Some(new) =
+                voters.iter().find(|voter| node.role() == Role::Leader && !members.contains(*voter))
+            {
+                return Err(Error::Invalid(format!(
+                    "{new} is not a member; add it as a learner before you make it a voter"
+                )));
+            }
             node.change_members(voters, learners, driver)?;
             driver.changes.push((Members { voters, learners, ..Members::default() }, request));
             Ok(())
@@ -230,11 +243,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         })
     }
 
-    /// Lets the election timeout expire now. A leader, and a node that has recently heard from one, start no election.
+    /// Starts an election now, unless this node leads, or has started or heard from a leader within the min election
+    /// timeout.
     ///
     /// # Errors
     ///
-    /// Only those of [every event](Self).
+    /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
     pub fn campaign(&mut self, now: Duration) -> Result<(), Error> {
         self.step(now, |node, driver| node.election_timeout(driver))
     }
@@ -243,13 +257,13 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// # Errors
     ///
-    /// Only those of [every event](Self).
+    /// [`Error::ClockWentBack`], or a [fatal](Error::is_fatal) error.
     pub fn compact(&mut self, now: Duration) -> Result<(), Error> {
         self.step(now, |node, driver| node.compact(driver))
     }
 
     /// Returns the next output. A leader syncs its new entries once the messages with them have been taken (thesis
-    /// §10.2.1), so all proposals since the last poll share one fsync.
+    /// §10.2.1), so proposals that were made before this call share one fsync.
     ///
     /// # Errors
     ///

@@ -10,8 +10,8 @@ use core::mem;
 use crate::members::Members;
 use crate::message::{Body, Extension};
 use crate::progress::Partial;
-use crate::service::storage::SavedSnapshot;
-use crate::types::Snapshot;
+use crate::service::storage::{SavedSnapshot, checksum};
+use crate::types::{NodeId, Snapshot};
 
 /// The whole data of a snapshot or a part of it, and its configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,12 +31,6 @@ pub(super) struct Snapshots {
     assembled: Vec<u8>,
     /// What this step has received or captured.
     pub(super) current: Option<Chunk>,
-}
-
-/// 64-bit FNV-1a.
-pub(super) fn checksum<'a>(data: impl IntoIterator<Item = &'a u8>) -> u64 {
-    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    data.into_iter().fold(0xcbf2_9ce4_8422_2325, mix)
 }
 
 /// The snapshot that a message carries, the number of its chunk, and the number of chunks.
@@ -60,12 +54,9 @@ impl Snapshots {
     }
 
     /// Keeps the data of this step under the name that the node is writing.
-    pub(super) fn keep(&mut self, name: Snapshot) -> Option<&SavedSnapshot> {
+    pub(super) fn keep(&mut self, node: NodeId, name: Snapshot) -> Option<&SavedSnapshot> {
         let Chunk { members, data } = self.current.take()?;
-        self.kept.push((
-            name,
-            SavedSnapshot { last_index: name.last_index, last_term: name.last_term, members, data },
-        ));
+        self.kept.push((name, SavedSnapshot::new(node, (name.last_index, name.last_term), members, data)));
         self.kept.last().map(|(_, saved)| saved)
     }
 

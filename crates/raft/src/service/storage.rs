@@ -5,9 +5,9 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::effects::Suffix;
-use crate::members::Members;
+use crate::members::{Members, NodeSet};
 use crate::service::error::{BoxError, Error};
-use crate::types::{Entry, HardState, Index, Term};
+use crate::types::{Entry, HardState, Index, NodeId, Term};
 
 /// The content of a log entry that is not a no-op.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -29,7 +29,7 @@ pub trait Storage<C> {
     ///
     /// # Errors
     ///
-    /// If the state cannot be read. Never return an empty state instead: the node would forget its promises.
+    /// If the state cannot be read. Never return an empty state instead: the node would lose its term, vote and log.
     fn load(&mut self) -> Result<Saved<C>, BoxError>;
 
     /// Writes an update. A crash before the next [`sync`](Self::sync) may lose it, but only as a whole, and together
@@ -83,7 +83,7 @@ impl<'a, C> Update<'a, C> {
 }
 
 /// The state machine and the configuration as of an entry (§7). A node's first update is the snapshot at index 0, which
-/// has the initial voters and no data.
+/// has the initial voters and no data. Store and load all of its fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -96,6 +96,39 @@ pub struct SavedSnapshot {
     pub members: Members,
     /// The result of [`StateMachine::snapshot`](crate::service::StateMachine::snapshot).
     pub data: Vec<u8>,
+    /// The node that stored it. Another node refuses to start from it.
+    pub node: Option<NodeId>,
+    /// The value of [`compute_checksum`](Self::compute_checksum) when it was written.
+    pub checksum: u64,
+}
+
+impl SavedSnapshot {
+    pub(super) fn new(
+        node: NodeId,
+        (last_index, last_term): (Index, Term),
+        members: Members,
+        data: Vec<u8>,
+    ) -> Self {
+        let snapshot = Self { last_index, last_term, members, data, node: Some(node), checksum: 0 };
+        Self { checksum: snapshot.compute_checksum(), ..snapshot }
+    }
+
+    /// A checksum of the index, the term, the configuration and the data.
+    #[must_use]
+    pub fn compute_checksum(&self) -> u64 {
+        let Members { voters, outgoing, learners } = self.members;
+        let nodes = |set: NodeSet| set.iter().flat_map(|node| [1, node.0]).chain([0]);
+        let position = [self.last_index, self.last_term].into_iter().flat_map(u64::to_le_bytes);
+        let head: Vec<u8> =
+            position.chain([voters, outgoing, learners].into_iter().flat_map(nodes)).collect();
+        checksum(head.iter().chain(&self.data))
+    }
+}
+
+/// 64-bit FNV-1a.
+pub(super) fn checksum<'a>(data: impl IntoIterator<Item = &'a u8>) -> u64 {
+    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    data.into_iter().fold(0xcbf2_9ce4_8422_2325, mix)
 }
 
 /// The stored state of a node. To build one, start with the default and assign its fields.
@@ -118,12 +151,18 @@ impl<C> Default for Saved<C> {
 
 impl<C> Saved<C> {
     /// Detects a storage that has lost part of what was written.
-    pub(super) fn check(&self) -> Result<(), Error> {
+    pub(super) fn check(&self, id: NodeId) -> Result<(), Error> {
         let corrupt = |why| Err(Error::Corrupt(why));
         let Some(snapshot) = &self.snapshot else {
             let is_new = self.hard_state == HardState::default() && self.entries.is_empty();
             return if is_new { Ok(()) } else { corrupt("there is a term or a log, but no snapshot".into()) };
         };
+        if snapshot.checksum != snapshot.compute_checksum() || snapshot.node.is_none() {
+            return corrupt("the snapshot differs from what was written; store all of its fields".into());
+        }
+        if let Some(other) = snapshot.node.filter(|node| *node != id) {
+            return corrupt(format!("it belongs to {other}, and this node is {id}"));
+        }
         let (mut last_index, mut last_term) = (snapshot.last_index, snapshot.last_term);
         for (index, entry) in self.entries.iter().skip_while(|(index, _)| *index <= snapshot.last_index) {
             if Some(*index) != last_index.checked_add(1) || entry.term < last_term {

@@ -127,6 +127,7 @@ pub(super) fn recover(
         snapshot.data = data.to_vec();
         snapshot.members = Membership::of_bytes(configuration).map_or(initial, members);
     }
+    (snapshot.node, snapshot.checksum) = (Some(raft::NodeId(boot.node.0)), snapshot.compute_checksum());
     // On an empty disk, the node stores the initial voters itself.
     let is_empty = attached.is_none() && boot.log.is_empty() && boot.hard_state == HardState::default();
     saved.snapshot = (!is_empty).then_some(snapshot);

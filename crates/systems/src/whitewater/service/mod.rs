@@ -117,7 +117,8 @@ pub(crate) struct Packet(Option<Envelope<Command>>, Option<StateName>);
 #[derive(Clone, Copy, Debug)]
 enum Request {
     Client(Command),
-    Change(Membership),
+    /// `None` for the first of two stages.
+    Change(Option<Membership>),
     Transfer(NodeId),
 }
 
@@ -178,12 +179,17 @@ impl Replica for Server {
     }
 
     fn change_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        match self.raft.change_members(
-            now(effects),
-            set_of(wanted.voters).iter(),
-            set_of(wanted.learners).iter(),
-        ) {
-            Ok(id) => _ = self.pending.insert(id, Request::Change(wanted)),
+        // New voters are added as learners first. The simulator then asks again.
+        let current = shown(self.raft.members());
+        let new = wanted.voters & !current.everybody();
+        let next = if new == 0 {
+            wanted
+        } else {
+            Membership { learners: current.learners | new, outgoing: 0, ..current }
+        };
+        match self.raft.change_members(now(effects), set_of(next.voters).iter(), set_of(next.learners).iter())
+        {
+            Ok(id) => _ = self.pending.insert(id, Request::Change((new == 0).then_some(wanted))),
             Err(_) => effects.change_refused(),
         }
         self.finish(effects);
@@ -252,8 +258,8 @@ impl Server {
             (Request::Client(command), Some(index), _) => effects.reply(command, index),
             (Request::Client(command), None, None) => effects.answer(command),
             (Request::Client(command), None, Some(error)) => refuse(command, &error, effects),
-            (Request::Change(members), _, None) => effects.members_changed(members),
-            (Request::Change(_), _, Some(_)) => {}
+            (Request::Change(Some(members)), _, None) => effects.members_changed(members),
+            (Request::Change(_), ..) => {}
             (Request::Transfer(to), _, None) => effects.transfer_completed(to),
             (Request::Transfer(to), _, Some(_)) => effects.transferred(to, Transferred::GaveUp),
         }
