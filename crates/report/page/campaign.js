@@ -82,7 +82,16 @@ function showScenarios({ scenarios }) {
   section("scenarios", "scenarios", table(["scenario", "result", "seeds", "runs", "failed", "mean steps", "mean commits", "mean faults"], rows));
 }
 
-function showKinds({ kinds, scenarios }, commands, about, labels) {
+// The run of a capsule opens as a page of its own. One that this page does not contain gets the command that draws it.
+function runLink(capsule, { runs, viewer, replay }) {
+  if (!runs[capsule]) return element("div", ["to draw it: ", element("code", replay.replace(/ replay (?!.* replay )/, " report ") + capsule)], { class: "dim" });
+  const page = viewer.split("@@PART@@").flatMap((text, i) => [text, runs[capsule][i] ?? ""]);
+  const href = URL.createObjectURL(new Blob(page, { type: "text/html" }));
+  return element("div", element("a", "open the run", { href, target: "_blank", class: "run" }));
+}
+
+function showKinds({ kinds, scenarios }, head) {
+  const { replay: commands, about, labels } = head;
   if (!kinds.length) return section("kinds", "failures", element("p", "✓ none"));
   const rows = kinds.map((kind) => {
     const all = scenarios.find(({ file }) => file === kind.scenario);
@@ -91,7 +100,7 @@ function showKinds({ kinds, scenarios }, commands, about, labels) {
     const [heading, label] = unmet ? ["expectation not met", "expectation"] : labels[kind.property] || [kind.property, kind.class];
     const name = [element("strong", heading), element("div", label + (scenarios.length > 1 ? `, ${all ? all.shown : kind.scenario}` : ""), { class: "dim" }), element("div", unmet ? "" : about[kind.property], { class: "dim" })];
     return [element("td", name), element("td", bar(kind.runs, all ? all.total.runs : 0)), kind.runs, element("td", facts, { class: "fact" }),
-      element("td", `seed ${grouped(kind.seed)}, step ${grouped(kind.step)}`), element("td", kind.capsule ? copied(commands + kind.capsule) : "–")];
+      element("td", `seed ${grouped(kind.seed)}, step ${grouped(kind.step)}`), element("td", kind.capsule ? [...copied(commands + kind.capsule), runLink(kind.capsule, head)] : "–")];
   });
   const words = "Failures are grouped by property and by the chain of events that led to them. A protocol invariant catches a broken rule before it causes damage.";
   return section("kinds", "failures", element("p", words, { class: "dim" }),
@@ -227,7 +236,7 @@ async function open() {
     const { head } = await unpack($("data").textContent);
     if (head.summary) {
       showWhole(head.summary);
-      showKinds(head.summary, head.replay, head.about, head.labels);
+      showKinds(head.summary, head);
       showScenarios(head.summary);
       showMatrix(head.summary, head.capsules);
       showDistributions(head.summary, head.about);

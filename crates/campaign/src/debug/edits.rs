@@ -35,7 +35,9 @@ impl Debugger {
             let is_it = |record: &Record| record.time == at && record.event() == TraceEvent::Act { number };
             let trace = &debugger.recording.verdict.trace;
             let place = trace.iter().position(is_it)?;
-            let comes_of_it = |record: &Record| record.time == at && record.what != What::Act;
+            // A rule for messages leaves no record until one is sent.
+            let is_rule = matches!(act, Act::Intercept(..));
+            let comes_of_it = |record: &Record| record.time == at && (is_rule || record.what != What::Act);
             trace.iter().any(comes_of_it).then(|| debugger.recording.first(|moment| moment.noted > place))
         })
     }

@@ -33,7 +33,7 @@ pub use crate::shrink::candidate::faults;
 use crate::shrink::candidate::{Goal, Sighting, cost, is_fault, work};
 use crate::shrink::effort::{Effort, next_checkpoint};
 use crate::shrink::needed_faults::Proven;
-pub use crate::shrink::needed_faults::{needs, needs_with};
+pub use crate::shrink::needed_faults::{needs, needs_of_capsule, needs_with};
 use crate::shrink::pool::{Bounded, Pool};
 use crate::shrink::scripted::time_of;
 use std::sync::atomic::AtomicBool;

@@ -1,5 +1,6 @@
 //! Proves that every remaining fault is needed: leaves out each one in turn and runs the plan to its end.
 
+use crate::jobs::batch::Batch;
 use crate::shrink::candidate::{Goal, Observation, is_fault};
 use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::usual_settings;
@@ -7,6 +8,7 @@ use crate::shrink::{Candidate, Case, Shrinker};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::run::Settings;
+use whitewater_sim::scenario::found::Found;
 
 /// The largest number of events of such a run.
 const EVENTS: u64 = 300_000;
@@ -40,6 +42,14 @@ pub fn needs_with(case: &Case, exemptions: &Exemptions) -> Vec<usize> {
         run.is_ok_and(|run| run.found_of(case.property).is_none())
     };
     faults(&case.plan).into_iter().filter(|place| is_needed(place)).collect()
+}
+
+/// [`needs_with`] for the run of a capsule. `None` if it was not shrunk.
+#[must_use]
+pub fn needs_of_capsule(found: &Found, batch: &Batch<'_>) -> Option<Vec<usize>> {
+    found.shrunk_from.as_ref()?;
+    let case = Case { plan: batch.plan(batch.seeds.first()), property: found.property, runner: batch.runner };
+    Some(needs_with(&case, batch.scenario.exemptions()))
 }
 
 /// The plan without the acts at these positions.

@@ -15,7 +15,7 @@ pub(crate) fn export(export: &Export, common: &Common, program: &str, systems: &
 }
 
 fn try_export(export: &Export, common: &Common, program: &str, systems: &[Listed]) -> Result<Exit, Exit> {
-    let filmed = filmed(&export.run, common, program, systems)?;
+    let (filmed, exit) = filmed(&export.run, common, program, systems)?;
     let mut output = Output::open(Some(&export.run.output), Color::Never)?;
     let shown = filmed.shown();
     match export.form {
@@ -24,9 +24,9 @@ fn try_export(export: &Export, common: &Common, program: &str, systems: &[Listed
                 .for_each(|line| output.text(&line));
         }
         ExportForm::ChromeTrace => chrome::pieces(&shown).for_each(|piece| output.text(&piece)),
-        ExportForm::Svg => output.text(&svg::picture(&filmed.shown_on())),
-        ExportForm::Mermaid => output.text(&mermaid::diagram(&filmed.shown_on())),
+        ExportForm::Svg => output.text(&svg::picture(&filmed.with_aftermath())),
+        ExportForm::Mermaid => output.text(&mermaid::diagram(&filmed.with_aftermath())),
     }
     output.finish()?;
-    Ok(filmed.exit)
+    Ok(exit)
 }

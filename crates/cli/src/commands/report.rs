@@ -5,6 +5,7 @@ use crate::args::{Common, OneRun, Report, Which};
 use crate::commands::replay::recording::filmed;
 use crate::exit::Exit;
 use crate::files::read_written;
+use crate::input::systems::find_system;
 use crate::output::Output;
 use crate::say;
 use serde_json::Value;
@@ -13,12 +14,19 @@ use std::ffi::OsStr;
 use std::fs;
 use std::iter::once;
 use std::path::{Path, PathBuf};
-use whitewater_report::html::campaign::{Left, campaign_page};
+use whitewater_campaign::seeds::SeedRange;
+use whitewater_report::html::campaign::{Left, Runs, campaign_page_with};
+use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::html::run_page;
 use whitewater_report::restore::strange;
-use whitewater_report::subject::quoted;
+use whitewater_report::subject::{Asked, Subject, quoted};
 use whitewater_report::words::printable;
+use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_systems::Listed;
+
+/// The page of a campaign contains the runs of this many capsules, if they fail within this many steps.
+const MAX_RUNS: usize = 50;
+const MAX_STEPS: u64 = 100_000;
 
 /// Runs the command `report`.
 pub(crate) fn report(report: &Report, common: &Common, program: &str, systems: &[Listed]) -> Exit {
@@ -29,10 +37,19 @@ fn try_report(report: &Report, common: &Common, program: &str, systems: &[Listed
     let file = report.output.clone().unwrap_or_else(|| default_file(&report.which));
     let run = OneRun { which: report.which.clone(), output: file };
     let (page, exit) = match campaign(&run.which.file) {
-        Some(folder) => (campaign_page(&left(&run.which.file, &folder, program)?), Exit::Held),
+        Some(folder) => {
+            let left = left(&run.which.file, &folder, program)?;
+            let mut runs = Runs::default();
+            for name in left.capsules.keys().take(MAX_RUNS) {
+                let file = run.which.file.join("failures").join(name);
+                let recorded = recorded(&folder.join("failures").join(name), &file, program, systems);
+                recorded.inspect(|recorded| runs.add(name, &recorded.with_aftermath()));
+            }
+            (campaign_page_with(&left, &runs), Exit::Held)
+        }
         None => {
-            let filmed = filmed(&run, common, program, systems)?;
-            (run_page(&filmed.shown_on()), filmed.exit)
+            let (recorded, exit) = filmed(&run, common, program, systems)?;
+            (run_page(&recorded.with_aftermath()), exit)
         }
     };
     let mut output = Output::open(Some(&run.output), Color::Never)?;
@@ -44,6 +61,20 @@ fn try_report(report: &Report, common: &Common, program: &str, systems: &[Listed
         output.text(&format!("wrote {}\n", printable(&run.output.display().to_string())));
     }
     Ok(output.end(exit))
+}
+
+/// Replays a capsule for the page of its campaign, where it is called `shown_as`. Returns `None` if its system is not
+/// available, or its run is too long or no longer the same. The page then gives a command instead.
+fn recorded(capsule: &Path, shown_as: &Path, program: &str, systems: &[Listed]) -> Option<RecordedRun> {
+    let file = shown_as.display().to_string();
+    let scenario = Scenario::parse(&file, &read_written(capsule).ok()?).ok()?;
+    let found = scenario.found().filter(|found| found.step <= MAX_STEPS)?;
+    let Seeds::Fixed(seed) = scenario.seeds() else { return None };
+    let runner = find_system(&scenario.plan(seed).system.name, systems)?;
+    let (name, asked) =
+        (found.property.name().to_owned(), Asked { program: program.to_owned(), ..Asked::default() });
+    let subject = Subject { name, file, scenario, seeds: SeedRange::one(seed), fixed: true, asked };
+    RecordedRun::new(subject, runner).ok().filter(RecordedRun::is_reproduced)
 }
 
 /// A file in the current folder, named after the input. It gets a number if another file has that name.

@@ -63,6 +63,14 @@ fn it_shows_kinds_with_a_line_that_replays_them_and_all_else_that_was_found() {
     );
     let rate = browser.text("return document.querySelector('#kinds .rate').parentNode.textContent");
     assert!(rate.ends_with(" %"), "{rate}");
+    assert_eq!(browser.ask("return document.querySelectorAll('#kinds a.run').length"), rows("kinds"));
+    let failure = browser.text("return document.querySelector('#kinds strong').textContent");
+    browser.ask("document.querySelector('#kinds a.run').target = ''");
+    browser.click("#kinds a.run");
+    browser.wait_until_ready();
+    assert_eq!(browser.text("return page.run.head.finding.title"), failure);
+    browser.click("#story a");
+    assert_eq!(browser.ask("return page.moment === page.run.head.story[0].moment"), json!(true));
 }
 
 #[test]

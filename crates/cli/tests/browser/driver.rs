@@ -12,7 +12,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// How long a page may take until it says that it is ready, on a machine that is busy with other tests.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PATIENCE: Duration = Duration::from_secs(90);
 
 /// A browser with one window. It goes away with this.
 pub(crate) struct Browser {
@@ -52,15 +52,27 @@ impl Browser {
 
     /// Opens a file, and waits until it is drawn. How long that took.
     pub(crate) fn visit(&self, file: &Path) -> Duration {
+        self.visit_url(&format!("file://{}", file.display()))
+    }
+
+    /// Like [`Browser::visit`], for any address.
+    pub(crate) fn visit_url(&self, url: &str) -> Duration {
         self.go(&json!({ "url": "about:blank" }));
         let began = Instant::now();
-        self.go(&json!({ "url": format!("file://{}", file.display()) }));
+        self.go(&json!({ "url": url }));
+        self.wait_until_ready();
+        began.elapsed()
+    }
+
+    /// Waits until the page has finished loading, or what it was last asked to do.
+    pub(crate) fn wait_until_ready(&self) {
+        let began = Instant::now();
         while self.ask("return document.documentElement.dataset.ready || ''") != "yes" {
-            let trouble = self.ask("return document.getElementById('trouble').textContent");
-            assert!(trouble == "" && began.elapsed() < PATIENCE, "the page is not ready: {trouble}");
+            let has_failed = self.ask("return document.documentElement.dataset.ready === 'no'") == true;
+            let trouble = self.ask("return document.getElementById('trouble')?.textContent");
+            assert!(!has_failed && began.elapsed() < PATIENCE, "the page is not ready: {trouble}");
         }
         self.settle();
-        began.elapsed()
     }
 
     /// What a script comes to.

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 const FIGURE_8: [&str; 3] = ["scenarios/paper/figure-8.json", "--bug", "commits-older-term"];
 
-fn figure_8(name: &str) -> PathBuf {
+pub(crate) fn figure_8(name: &str) -> PathBuf {
     page(name, &FIGURE_8)
 }
 
@@ -58,7 +58,7 @@ fn leaders_the_counting_and_the_overwriting_are_labelled_where_they_happen() {
 }
 
 /// Finds figure 8 in a campaign, makes it small, and gives its page.
-fn found_and_shrunk(name: &str) -> PathBuf {
+pub(crate) fn found_and_shrunk(name: &str) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = std::fs::remove_dir_all(&folder);
     let args =
@@ -92,35 +92,6 @@ fn a_figure_8_that_was_found_and_made_small_shows_the_same() {
     assert!(happened.contains(fault), "the link leads elsewhere: {happened}");
     let words = browser.text("return document.getElementById('text').textContent");
     assert!(words.contains(&format!("  The violation needs: {needs}\n")), "{words}");
-}
-
-/// How many labels stand on another one, and how many of those that tell of the broken rule do not show all of their
-/// words.
-const CROWDED: &str = "
-    const labels = [...document.querySelectorAll('.label')], boxes = labels.map((label) => label.getBoundingClientRect());
-    const over = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
-    const clipped = (label) => label.firstChild.scrollHeight > label.firstChild.clientHeight + 1;
-    return [boxes.filter((box, i) => boxes.some((other, j) => j < i && over(box, other))).length,
-      labels.filter((label) => label.matches('.broken, .cut, .lost') && clipped(label)).length, labels.length];";
-
-#[test]
-fn labels_do_not_stand_on_one_another() {
-    let pages = [figure_8("crowded.html"), found_and_shrunk("figure-8-crowded")];
-    for (width, height) in [(1600, 1250), (1280, 800), (420, 900)] {
-        let browser = Browser::open(width, height, false);
-        for page in &pages {
-            browser.visit(page);
-            let crowded = browser.ask(CROWDED);
-            let [over, clipped, all] = [0, 1, 2].map(|place| crowded[place].as_u64().unwrap());
-            assert!(all >= 9, "{all} labels");
-            assert_eq!(over, 0, "of {all} labels, {width} pixels wide, {}", page.display());
-            assert!(
-                clipped == 0 || width < 1000,
-                "{clipped} of {all} are cut, {width} wide, {}",
-                page.display()
-            );
-        }
-    }
 }
 
 #[test]
@@ -200,7 +171,7 @@ fn a_run_that_held_opens_at_its_first_act_and_lists_faults_and_elections() {
     assert_eq!(browser.ask(red), Value::from(0), "red is for what is wrong");
 }
 
-fn field(browser: &Browser, node: &str, field: &str) -> String {
+pub(crate) fn field(browser: &Browser, node: &str, field: &str) -> String {
     browser.text(&format!(
         "return document.querySelector('#nodes tr[data-node={node}] td[data-field={field}]').textContent"
     ))

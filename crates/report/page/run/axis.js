@@ -22,6 +22,7 @@ class Axis {
     return (place) => {
       const what = run.whats[place];
       const begins = BEGINS.has(what);
+      if (run.clients.places.has(place)) return 1;
       if (!begins && !WORLD.has(what)) return 0;
       if (lit) return begins && lit.has(run.c.step[place]) || run.events.has(place) && !run.events.has(place - 1) ? 1 : crumb;
       return folded && run.folded[place] ? 0.02 : 1;
@@ -96,7 +97,7 @@ class View {
 
   // Never shows more than there is, and an edge beside it.
   clamp(length) {
-    const edge = length * 0.02 + 1;
+    const edge = length * (0.02 + 30 / this.width) + 1;
     this.scale = Math.max(this.scale, this.width / (length + 2 * edge));
     const room = this.width / this.scale;
     this.from = Math.min(Math.max(this.from, -edge), length + edge - room);

@@ -1,13 +1,17 @@
 // The diagram: lanes, roles by thickness, terms by colour, messages and faults.
 
-const THICK = [3, 8, 16];
+const THICK = [0.2, 0.5, 1]; // of a leader's line
+const LANE_DASHES = { voter: [], learner: [6, 3], "non-member": [1, 4] };
 const DASHES = { plain: [], copy: [2, 3], late: [8, 3] };
-const TOP = 30;
+const TOP = 32;
+const SIGNS = { crashed: "†", halted: "†", did_not_start: "⚠", torn: "⚠", failed: "⚠", disk: "⚠", wrote_snapshot: "▣", committed: "◆" };
 const MOST_ARROWS = 2500;
+const MOST_NAMED_ARROWS = 200;
+const MOST_NAMES = 30;
 const MOST_MARKS = 12000;
 const APART = 4; // pixels between faded arrows
-const NOTABLE = new Set(["became", "truncated", "crashed", "started", "halted", "did_not_start"]);
-const MARKED = new Set([...NOTABLE, "synced", "committed", "election_timeout", "requested", "torn", "failed", "disk"]);
+const NOTABLE = new Set(["crashed", "started", "halted", "did_not_start"]);
+const MARKED = new Set([...NOTABLE, "synced", "committed", "election_timeout", "requested", "torn", "failed", "disk", "wrote_snapshot"]);
 
 const termHue = (term) => "--term-" + (term % 8);
 
@@ -18,13 +22,16 @@ class Diagram {
     this.colours = colours;
     this.segments = run.nodes.map((_, node) => this.segmentsOf(node));
     this.bands = this.bandsOf();
+    this.features = new Features(run);
+    this.gutter = 26;
     this.notable = [];
     for (let place = 0; place < run.records; place++) if (NOTABLE.has(run.whats[place])) this.notable.push(place);
   }
 
   resize(width, height) {
     const ratio = window.devicePixelRatio || 1;
-    Object.assign(this, { width, height, lane: (height - TOP - 8) / this.run.head.nodes });
+    const lane = (height - TOP - 4 - this.run.clients.height) / this.run.head.nodes;
+    Object.assign(this, { width, height, lane, thickness: Math.max(Math.min(lane * 0.3, 14), 6) });
     this.canvas.width = Math.round(width * ratio);
     this.canvas.height = Math.round(height * ratio);
     this.g = this.canvas.getContext("2d");
@@ -44,12 +51,13 @@ class Diagram {
     const segments = [];
     const { from, to } = this.run.nodes[node];
     for (let row = from; row < to; row++) {
-      const { moment, up, role, term } = this.run.frameRow(row);
+      const { moment, up, role, term, configuration } = this.run.frameRow(row);
+      const standing = standingOf(this.run, node, configuration);
       const last = segments[segments.length - 1];
-      if (last && last.up === up && last.role === role && last.term === term) continue;
+      if (last && last.up === up && last.role === role && last.term === term && last.standing === standing) continue;
       const place = this.run.placeOf(moment);
       if (last) last.to = place;
-      segments.push({ from: place, to: this.run.records - 1, up, role, term });
+      segments.push({ from: place, to: this.run.records - 1, up, role, term, standing });
     }
     return segments;
   }
@@ -59,7 +67,8 @@ class Diagram {
     return this.run.head.bands.map((band) => ({ ...band, words: this.run.words(band.from) }));
   }
 
-  draw(scene) {
+  // The order decides which text gets the room.
+  draw(scene, labels) {
     const { g } = this;
     Object.assign(this, scene);
     this.low = Math.max(0, this.axis.placeAt(this.view.from) - 1);
@@ -67,12 +76,34 @@ class Diagram {
     g.clearRect(0, 0, this.width, this.height);
     g.font = "11px system-ui, sans-serif";
     g.textBaseline = "middle";
+    this.spacing = new Spacing(g, this.width, this.height);
+    this.drawNames();
+    this.drawViolation();
+    labels.place(scene, this);
+    this.run.clients.draw(this);
+    this.features.draw(this);
     this.drawBands();
-    this.drawTicks();
     this.run.nodes.forEach((_, node) => this.drawLane(node));
     this.drawArrows();
     this.drawMarks();
+    this.drawOmitted();
+    this.drawTicks();
     this.drawCursor();
+    this.run.nodes.forEach((_, node) => g.clearRect(0, this.y(node) - 8, this.gutter - 2, 16));
+    this.spacing.drawTexts();
+  }
+
+  drawNames() {
+    const { spacing, colours } = this;
+    this.run.nodes.forEach((_, node) => spacing.text(nodeName(node), [[3, this.y(node)]], colours.text));
+    if (this.run.clients.rows) spacing.text("clients", [[3, this.height - this.run.clients.height + 9]], colours.text, colours.ground);
+  }
+
+  drawOmitted() {
+    const counts = [[this.omitted, "message"], [this.run.clients.omitted, "operation"]].filter(([count]) => count);
+    const text = `not drawn: ${counts.map(([count, noun]) => `${grouped(count)} ${noun}${count > 1 ? "s" : ""}`).join(", ")}`;
+    const right = this.width - this.g.measureText(text).width - 4;
+    if (counts.length) this.spacing.text(text, [[right, 8], [4, 8], [right, 22]], this.colours.dim, this.colours.ground);
   }
 
   x(place) {
@@ -85,60 +116,56 @@ class Diagram {
 
   drawTicks() {
     const { g } = this;
-    g.fillStyle = this.colours.dim;
-    g.strokeStyle = this.colours.rule;
+    g.globalCompositeOperation = "destination-over";
+    g.fillStyle = this.colours.rule;
     for (const { x, time } of this.axis.ticks(this.view, 110)) {
-      g.beginPath();
-      g.moveTo(x, 16);
-      g.lineTo(x, this.height);
-      g.stroke();
-      g.fillText(seconds(time), x + 3, 9);
+      if (this.spacing.text(seconds(time), [[x + 3, 8]], this.colours.dim)) g.fillRect(x, 2, 1, this.height);
     }
+    g.globalCompositeOperation = "source-over";
   }
 
   drawBands() {
     const { g } = this;
-    for (const [i, { from, to, nodes, words }] of this.bands.entries()) {
-      if (to < this.low || from > this.high) continue;
-      const x = Math.max(this.x(from), 0);
-      const width = Math.max(Math.min(this.x(to), this.width) - x, 2);
+    for (const [i, band] of this.bands.entries()) {
+      if (band.to < this.low || band.from > this.high) continue;
+      this.features.shade(this, band);
+      const x = Math.max(this.x(band.from), 0);
       g.fillStyle = this.colours.band;
-      nodes.forEach((node) => g.fillRect(x, this.y(node) - this.lane / 2, width, this.lane));
-      g.fillRect(x, 17, width, 9);
-      g.fillStyle = this.colours.text;
-      const next = i + 1 < this.bands.length ? this.x(this.bands[i + 1].from) : this.width;
-      if (next - x > 30) g.fillText(clipped(g, "≠ " + words, next - x - 6), x + 3, 22);
+      g.fillRect(x, 16, Math.max(this.x(band.to) - x, 2), 12);
+      const next = i + 1 < this.bands.length ? Math.min(this.x(this.bands[i + 1].from), this.width) : this.width;
+      if (next - x > 30) this.spacing.text(clipped(g, "≠ " + band.words, next - x - 6), [[x + 3, 22]], this.colours.text);
     }
   }
 
   drawLane(node) {
     const { g, colours } = this;
     const y = this.y(node);
-    for (const { from, to, up, role, term } of this.segments[node]) {
+    for (const { from, to, up, role, term, standing } of this.segments[node]) {
       if (to < this.low || from > this.high) continue;
       const x = Math.max(this.x(from), -20);
       const end = Math.max(Math.min(this.x(to), this.width + 20), x + 1);
       if (!up) {
-        this.hatch(x, y - 9, end - x, 18);
+        this.hatch(x, y - this.thickness / 2, end - x, this.thickness);
         continue;
       }
-      const thick = THICK[role];
-      g.fillStyle = colours[termHue(term)];
-      g.globalAlpha = this.lit ? 0.75 : 1;
-      g.fillRect(x, y - thick / 2, end - x, thick);
-      g.globalAlpha = 1;
-      const label = `term ${term}`;
-      if (end - Math.max(x, 26) > g.measureText(label).width + 8) {
-        g.fillStyle = role === 2 ? colours.ground : colours.text;
-        g.fillText(label, Math.max(x, 26) + 4, role === 2 ? y + 1 : y - 8);
-      }
+      const thick = Math.max(THICK[role] * this.thickness, 2);
+      g.save();
+      Object.assign(g, { strokeStyle: colours[termHue(term)], lineWidth: thick, globalAlpha: this.lit ? 0.85 : 1 });
+      g.setLineDash(role === 2 ? [] : LANE_DASHES[standing]);
+      g.beginPath();
+      g.moveTo(x, y);
+      g.lineTo(end, y);
+      g.stroke();
+      g.restore();
+      const left = Math.max(x, this.gutter) + 4;
+      if (end - left < 30) continue;
+      const words = [ROLES[role], standing].filter((word) => word !== "follower" && word !== "voter");
+      const label = [[...words, `term ${term}`].join(", "), standing === "voter" ? `term ${term}` : standing].find((text) => g.measureText(text).width < end - left - 4);
+      if (!label) continue;
+      const inside = thick >= 12;
+      const lefts = [0, 12, 30, 60].map((by) => left + by).filter((at) => at + g.measureText(label).width < end);
+      this.spacing.text(label, lefts.map((at) => [at, inside ? y + 1 : y - thick / 2 - 6]), inside ? colours.ground : colours.text, inside ? colours[termHue(term)] : colours.ground);
     }
-    g.fillStyle = colours.ground;
-    g.fillRect(0, y - 8, 24, 16);
-    g.fillStyle = colours.text;
-    g.font = "bold 12px system-ui, sans-serif";
-    g.fillText(nodeName(node), 3, y);
-    g.font = "11px system-ui, sans-serif";
   }
 
   hatch(x, y, width, height) {
@@ -182,6 +209,7 @@ class Diagram {
     if (wanted > MOST_ARROWS) flights = flights.filter((i) => this.lit || this.run.c.kind[this.run.flights.sent[i]] < 2);
     flights = flights.slice(0, MOST_ARROWS);
     this.omitted = wanted - flights.length;
+    this.names = flights.length > MOST_NAMED_ARROWS ? 0 : MOST_NAMES;
     flights.forEach((i) => this.drawArrow(i, this.lit ? 1 : 0.75));
   }
 
@@ -218,6 +246,11 @@ class Diagram {
     else if (fate[i] !== 6) this.cross(x1, y);
     g.lineWidth = 1;
     g.globalAlpha = 1;
+    const { message } = run.head.templates[c.template[place]];
+    if (message && alpha > 0.5 && this.names-- > 0) {
+      const along = [0.5, 0.3, 0.7].map((part) => [x0 + (x1 - x0) * part + 4, y0 + (y - y0) * part]);
+      this.spacing.text(message, along, colours.dim, colours.ground);
+    }
   }
 
   // Filled for what asks for something, open for an answer.
@@ -247,63 +280,61 @@ class Diagram {
   drawMarks() {
     const crowd = this.high - this.low > MOST_MARKS;
     const places = crowd ? this.notable.filter((place) => place >= this.low && place <= this.high) : range(this.low, this.high);
-    const apart = this.run.nodes.map(() => spaced(3 * APART));
+    const apart = [...this.run.nodes, ...this.run.nodes].map(() => spaced(3 * APART));
     for (const place of places) {
       const what = this.run.whats[place];
       if (!MARKED.has(what)) continue;
       this.g.globalAlpha = this.run.events.has(place) ? 1 : this.faint(this.run.c.step[place]);
       if (this.g.globalAlpha < 1 && !apart[this.run.c.node[place]](this.x(place))) continue;
-      this.mark(what, this.x(place), this.y(this.run.c.node[place]), this.run.c.kind[place]);
+      if (SIGNS[what] && !apart[this.run.c.node[place] + this.run.nodes.length](this.x(place))) continue;
+      this.mark(what, this.x(place), this.y(this.run.c.node[place]));
     }
     this.g.globalAlpha = 1;
   }
 
-  mark(what, x, y, kind) {
+  mark(what, x, y) {
     const { g, colours } = this;
+    const edge = this.thickness / 2;
     g.fillStyle = g.strokeStyle = colours.text;
     g.beginPath();
-    if (what === "synced") {
-      g.moveTo(x, y + 9);
-      g.lineTo(x, y + 15);
-    } else if (what === "committed") {
-      g.fillText("◆", x - 4, y + 21);
-    } else if (what === "truncated") {
-      g.fillText("✂", x - 4, y - 15);
+    if (SIGNS[what]) {
+      const sides = what === "committed" ? [1] : [-1, 1];
+      if (g.globalAlpha === 1 || what !== "committed") {
+        this.spacing.text(SIGNS[what], sides.map((side) => [x - 4, y + side * (edge + 7)]), g.globalAlpha < 1 ? colours.dim : colours.text);
+      }
+    } else if (what === "synced") {
+      g.moveTo(x, y + edge);
+      g.lineTo(x, y + edge + 4);
     } else if (what === "election_timeout") {
-      g.arc(x, y, 5, 0, 7);
+      g.arc(x, y, 4, 0, 7);
     } else if (what === "requested") {
-      g.moveTo(x - 3, y + 9);
-      g.lineTo(x + 3, y + 9);
-      g.lineTo(x, y + 4);
+      g.moveTo(x - 3, y + edge + 4);
+      g.lineTo(x + 3, y + edge + 4);
+      g.lineTo(x, y + edge - 1);
       g.fill();
-    } else if (what === "became" && kind === 2) {
-      g.fillText("♛", x - 5, y - 15);
-    } else if (what === "crashed" || what === "halted" || what === "did_not_start" || what === "torn" || what === "failed" || what === "disk") {
-      g.fillText(what === "crashed" || what === "halted" ? "†" : "⚠", x - 4, y - 15);
     } else if (what === "started") {
-      g.moveTo(x, y - 9);
-      g.lineTo(x, y + 9);
+      g.moveTo(x, y - edge);
+      g.lineTo(x, y + edge);
     }
     g.stroke();
   }
 
+  drawViolation() {
+    const { g, spacing, colours } = this;
+    if (this.violation === null) return;
+    const at = this.view.x(this.axis.ofMoment(this.violation));
+    g.strokeStyle = colours.bad;
+    g.setLineDash([4, 4]);
+    g.beginPath();
+    g.moveTo(at, 2);
+    g.lineTo(at, this.height);
+    g.stroke();
+    g.setLineDash([]);
+    spacing.text("violation", [[at - g.measureText("violation").width - 4, 8], [at + 4, 8]], colours.bad);
+  }
+
   drawCursor() {
     const { g } = this;
-    if (this.violation !== null) {
-      g.fillStyle = g.strokeStyle = this.colours.bad;
-      const at = this.view.x(this.axis.ofMoment(this.violation));
-      g.setLineDash([4, 4]);
-      g.beginPath();
-      g.moveTo(at, 14);
-      g.lineTo(at, this.height);
-      g.stroke();
-      g.setLineDash([]);
-      const [said, after] = ["violation", "after the violation"];
-      g.fillText(said, at - g.measureText(said).width - 4, this.height - 7);
-      g.fillStyle = this.colours.dim;
-      const ends = this.x(this.run.records - 1);
-      if (ends - at > g.measureText(after).width + 8) g.fillText(after, at + 5, this.height - 7);
-    }
     const x = this.view.x(this.axis.ofMoment(this.moment));
     g.strokeStyle = this.colours.accent;
     g.lineWidth = 1.5;
@@ -402,7 +433,7 @@ class Minimap {
     const lane = height / diagram.segments.length;
     diagram.segments.forEach((segments, node) => {
       for (const { from, to, up, role, term } of segments) {
-        const thick = up ? [1, 2, lane * 0.7][role] : lane * 0.5;
+        const thick = up ? [0.5, 1, lane * 0.8][role] : lane * 0.5;
         g.fillStyle = up ? diagram.colours[termHue(term)] : diagram.colours.rule;
         const x = this.x(axis.pos[from]);
         g.fillRect(x, (node + 0.5) * lane - thick / 2, Math.max(this.x(axis.pos[to]) - x, 1), thick);

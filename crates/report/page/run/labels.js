@@ -1,14 +1,7 @@
-// Labels on the diagram, each where it happens: the lines of the list below it, new leaders, and removed entries.
-// They are elements of the page, so that they can be read aloud, searched for and clicked.
+// Markers on the diagram: the numbers of the lines in the list beside it, and signs for new leaders and removed entries.
+// They are elements of the page, so that they can be read aloud and clicked.
 
-const MOST_LABELS = 40;
-const WIDEST = 300;
-const BELOW = 11;
-
-const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
-
-// Signs stand between a lane and what is above it, where there is room for both.
-const above = (diagram) => diagram.lane < 100 ? 16 : 21;
+const MOST_LABELS = 120;
 
 class Labels {
   constructor(run, layer, choose) {
@@ -18,10 +11,16 @@ class Labels {
 
   storyLabels() {
     return this.run.head.story.map((line, i) => ({
-      moment: line.moment, step: line.step, node: line.node, short: String(i + 1),
-      text: `${i + 1}  ${line.place === undefined ? line.text : line.text.split(". ")[0]}`,
+      moment: line.moment, step: line.step, node: this.nodeOf(line), short: String(i + 1),
+      text: `${i + 1}  ${line.text}`,
       kind: line.broken ? "broken" : "told", weight: line.broken ? 0 : 1,
     }));
+  }
+
+  // An action belongs to no node, so its marker goes to the first one that it names.
+  nodeOf({ node, place, text }) {
+    const named = this.run.whats[place] === "act" && /\bn(\d+)\b/.exec(text.split(". ")[0]);
+    return named && named[1] >= 1 && named[1] <= this.run.head.nodes ? named[1] - 1 : node;
   }
 
   // New leaders that the list does not name, and entries that were removed or overwritten.
@@ -73,50 +72,31 @@ class Labels {
     return view.x(label.place === undefined ? axis.ofMoment(label.moment) : axis.pos[label.place]);
   }
 
-  // Places the visible labels; one without enough room shrinks to its number or sign.
+  // Places the visible markers, each with a line to its step. One without room is left out.
   place({ axis, view, lit }, diagram) {
     const seen = this.all
       .map((label) => ({ ...label, x: this.x(label, axis, view) }))
-      .filter(({ x, kind, step }) => x >= 20 && x <= view.width && (!lit || kind === "told" || kind === "broken" || lit.has(step)));
+      .filter(({ x, kind, step }) => x >= 0 && x <= view.width && (!lit || kind === "told" || kind === "broken" || lit.has(step)));
     seen.sort((a, b) => a.weight - b.weight || a.x - b.x);
-    const taken = [];
-    const placed = seen.slice(0, MOST_LABELS).map((label) => this.element(label, taken, diagram, view));
-    this.layer.replaceChildren(...placed.filter((element) => element));
+    const placed = seen.slice(0, MOST_LABELS).map((label) => this.button(label, diagram));
+    this.layer.replaceChildren(...placed.filter((button) => button));
   }
 
-  // In as many lines as there is room for between a lane and the next. A number may stand beyond other words.
-  element(label, taken, diagram, view) {
-    const lines = Math.max(1, Math.floor(((diagram.lane - above(diagram) - BELOW) / 2 - 4) / 14));
-    const broken = label.kind === "broken";
-    const words = label.text.length * (broken ? 7.6 : 6.6);
-    const share = broken ? 0.5 : 0.3;
-    const wide = Math.min(words < 180 ? words + 14 : Math.max(180, words / lines * 1.25 + 14), Math.max(WIDEST, view.width * share), view.width - 30);
-    const beyond = lines * 14 + 8;
-    const small = 15 + 7 * label.short.length;
-    for (const [text, width, rows, rise] of [[label.text, wide, lines, 0], [label.short, small, 1, 0], [label.short, small, 1, beyond], [label.short, small, 1, -BELOW - 10]]) {
-      const left = Math.max(24, Math.min(label.x - 8, view.width - width));
-      for (const side of ["above", "below"]) {
-        const y = diagram.y(label.node);
-        const height = rows * 14 + 6;
-        const top = side === "above" ? y - above(diagram) - rise - height : y + BELOW + rise;
-        const box = { left: left - 2, right: left + width + 2, top, bottom: top + height };
-        if (rise && (top < 14 || box.bottom > diagram.height) || taken.some((other) => overlap(box, other))) continue;
-        taken.push(box);
-        return this.button(label, text, { left, width, lines, side, rise, y }, diagram);
-      }
-    }
-    return null;
-  }
-
-  button(label, text, { left, width, lines, side, rise, y }, diagram) {
-    const button = document.createElement("button");
-    button.className = `label ${label.kind} ${side}`;
-    button.append(element("span", text));
-    button.title = label.text;
+  button(label, diagram) {
+    const { g, spacing, colours, lane, thickness } = diagram;
+    const y = diagram.y(label.node);
+    const width = Math.max(16, 6 + 7 * label.short.length);
+    const box = spacing.marker(label.x, y, width, Math.min(thickness / 2 + 3, Math.max(lane / 2 - 16, 0)));
+    if (!box) return null;
+    g.strokeStyle = label.kind === "broken" ? colours.bad : colours.accent;
+    g.beginPath();
+    g.moveTo(label.x, y);
+    g.lineTo(box.left + width / 2, box.top + 8);
+    g.stroke();
+    // The list beside the diagram has the same links, so the keyboard skips these.
+    const button = element("button", label.short, { class: `label ${label.kind}`, title: label.text, "aria-label": label.text, tabindex: -1 });
     Object.assign(button.dataset, { step: label.step, node: nodeName(label.node), text: label.text });
-    Object.assign(button.style, { left: `${left}px`, maxWidth: `${width}px` });
-    button.style[side === "above" ? "bottom" : "top"] = `${side === "above" ? diagram.height - y + above(diagram) + rise : y + BELOW + rise}px`;
-    button.firstChild.style.webkitLineClamp = lines;
+    Object.assign(button.style, { left: `${box.left}px`, top: `${box.top}px`, width: `${width}px` });
     button.addEventListener("click", () => this.choose(label));
     return button;
   }

@@ -13,7 +13,7 @@ class Page {
     this.only = run.head.story.length > 0;
     this.folding = true;
     $("run").hidden = false;
-    $("stage").style.setProperty("--nodes", run.head.nodes);
+    $("run").style.setProperty("--nodes", run.head.nodes);
     this.panels = new Panels(run);
     this.colours = {};
     this.readColours();
@@ -23,9 +23,11 @@ class Page {
     this.view = new View(1);
     this.buildAxis(this.only ? "focus" : "order");
     this.listen();
+    this.panels.fillAftermath(this.labels.all);
+    // The table of the nodes must be there before the diagram is measured.
+    if (!this.followAddress()) this.select(this.opening(), false);
     this.resize();
-    this.fit(this.run.events.size ? this.view.width / LEAST_PIXELS : Infinity);
-    if (!this.followAddress()) this.select(this.opening(), this.run.events.size > 0);
+    new ResizeObserver(() => this.resize()).observe($("stage"));
     fillSigns();
   }
 
@@ -35,7 +37,8 @@ class Page {
       // What is looked for in a crash shows later than the step before it.
       const { moment_time: times } = this.run.c;
       const moment = this.run.momentOf(finding.step);
-      return times[moment] < finding.time ? lastAtMost(times, finding.time, 0, this.run.count) : moment;
+      const last = lastAtMost(times, finding.time, 0, this.run.count);
+      return times[last] > times[moment] ? last : moment;
     }
     if (!story.length) return 0;
     // Of a run without a violation the first act, which may have a note, or else the first event.
@@ -53,24 +56,33 @@ class Page {
     this.fit();
   }
 
+  // A hidden page has no size. It keeps its view, and gets its first one when it is shown.
   resize() {
-    const stage = $("stage");
-    this.diagram.resize(stage.clientWidth, stage.clientHeight);
-    this.map.resize($("map").clientWidth, $("map").clientHeight);
-    const middle = this.view.from + this.view.width / this.view.scale / 2;
-    const span = this.view.width / this.view.scale;
-    this.view.width = stage.clientWidth;
-    this.view.show(middle - span / 2, middle + span / 2);
-    this.redraw();
+    const { clientWidth: width, clientHeight: height } = $("stage");
+    const wasDrawn = Boolean(this.diagram.g);
+    this.hidden = !width || !height;
+    if (this.hidden) return;
+    this.diagram.resize(width, height);
+    this.map.resize(Math.max($("map").clientWidth, 1), Math.max($("map").clientHeight, 1));
+    const { from, to } = this.view;
+    this.view.width = width;
+    this.view.show(from, to);
+    if (!wasDrawn) {
+      this.fit(this.run.events.size ? width / LEAST_PIXELS : Infinity);
+      if (this.run.events.size || this.moment !== this.opening()) this.view.reveal(this.axis.ofMoment(this.moment));
+    }
+    this.panels.show(this.moment);
+    if (this.moment === this.opening()) this.panels.reveal(document.querySelector("#story .broken"));
+    this.paint();
   }
 
   // All that is in focus, or all there is; at most so much of it from its beginning.
   fit(most = Infinity) {
-    const marks = this.axis.mode === "time" || !this.only ? [] : [...[...this.lit].map((step) => this.run.begin[step]), ...this.run.events].filter((place) => place >= 0);
+    const marks = this.axis.mode === "time" || !this.only ? [] : [...[...this.lit].map((step) => this.run.begin[step]), ...this.run.events, ...this.run.clients.places].filter((place) => place >= 0);
     const positions = marks.map((place) => this.axis.pos[place]);
     const [low, high] = positions.length ? [Math.min(...positions), Math.max(...positions)] : [0, this.axis.length];
-    const edge = Math.max((high - low) * 0.06, 0.5 * MARGIN);
-    this.view.show(low - edge, Math.min(high + edge * 1.6, low + most));
+    const edge = Math.max((high - low) * 0.05, 0.5 * MARGIN);
+    this.view.show(low - edge - (high - low) * 30 / this.view.width, Math.min(high + edge, low + most));
     this.redraw();
   }
 
@@ -80,14 +92,12 @@ class Page {
 
   paint() {
     this.frame = 0;
+    if (this.hidden) return;
     this.view.clamp(this.axis.length);
     const scene = { axis: this.axis, view: this.view, lit: this.only && this.lit.size ? this.lit : null, folding: this.folding,
       moment: this.moment, story: this.run.head.story, violation: this.run.head.finding ? this.opening() : null };
-    this.diagram.draw(scene);
+    this.diagram.draw(scene, this.labels);
     this.map.draw(scene);
-    this.labels.place(scene, this.diagram);
-    const { omitted } = this.diagram;
-    $("omitted").textContent = omitted ? `${grouped(omitted)} messages are hidden; zoom in to see them` : "";
   }
 
   select(moment, reveal = true) {
@@ -199,7 +209,7 @@ class Page {
   readColours() {
     const probe = element("i");
     document.body.append(probe);
-    const names = ["text", "dim", "rule", "ground", "band", "bad", "accent", "window", ...range(0, 7)];
+    const names = ["text", "dim", "rule", "ground", "band", "band-1", "band-2", "bad", "accent", "window", ...range(0, 7)];
     for (const name of names) {
       const property = typeof name === "number" ? termHue(name) : "--" + name;
       probe.style.color = `var(${property})`;
@@ -228,12 +238,25 @@ class Page {
     $("pace").addEventListener("change", () => { if (this.playing) { this.play(); this.play(); } });
     for (const id of ["lit", "folded"]) $(id).addEventListener("change", () => this.toggle(id));
     addEventListener("hashchange", () => this.followAddress());
-    addEventListener("resize", () => this.resize());
+    // A page that was opened from a campaign's page may not navigate, even within itself.
+    addEventListener("click", (event) => {
+      const link = event.target.closest("a.step");
+      if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+      event.preventDefault();
+      history[parent === window ? "pushState" : "replaceState"](null, "", link.hash);
+      this.followAddress();
+    });
     addEventListener("keydown", (event) => this.key(event));
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { this.readColours(); this.redraw(); });
     this.drag($("stage"), (x, by) => { view.from -= by / view.scale; }, (x, y) => {
+      const operation = this.run.clients.at(x, y);
+      if (operation) return this.select(this.run.momentAfter(operation.isAnswered ? operation.to : operation.from));
       const step = this.diagram.stepNear(x, y);
       if (step) this.choose(step);
+    });
+    $("lanes").addEventListener("mousemove", ({ offsetX, offsetY }) => {
+      const operation = this.run.clients.at(offsetX, offsetY);
+      $("lanes").title = operation ? this.run.clients.describe(operation) : "";
     });
     const jump = (x) => { view.from = x / this.map.width * this.axis.length - view.width / view.scale / 2; };
     this.drag($("map"), jump, jump);
@@ -300,9 +323,14 @@ class Page {
 
 function fillSigns() {
   const signs = ["thin, thick, thickest line: follower, candidate, leader; the colour is the term", "hatched: the node is down",
+    "dashed line: a learner; dotted line: not a member, in the node's own configuration; ⚙: a new configuration",
+    "numbered circle: a line of the list; a filled one is the step that broke a rule",
     "filled arrow: a request; open arrow: the reply; ×: the message was lost, dropped, blocked by a partition, or sent to a crashed node",
     "dotted arrow: a duplicate; dashed arrow: delivered out of order", "short line below a lane: fsync completed; ◆: commitIndex advanced",
-    "○: an election timeout; ▴: a client request; ♛: a new leader", "✂: log truncated; †: a crash; ⚠: a disk fault; ≠: a partition",
+    "○: an election timeout; ▴: a client request; ♛: a new leader", "✂: log truncated; †: a crash; ⚠: a disk fault; ≠: a partition, with a colour for each group",
+    "▣: a snapshot is written; bar below a lane: a leadership transfer; other messages, such as PreVote, have their names on the arrows",
+    "clients: each operation from its request to its reply, dashed if none came; ✗ and red: those that the violation is about",
+    "log: each box is an entry with its term; ◆ committed, ● applied, dashed border: not yet durable, stripes: compacted into a snapshot",
     "red: the violation"];
   $("signs").replaceChildren(...signs.map((sign) => element("li", sign)));
 }
@@ -313,6 +341,7 @@ async function open() {
     document.documentElement.dataset.ready = "yes";
   } catch (trouble) {
     $("trouble").textContent = `The run cannot be drawn (${trouble.message}). See the text version below.`;
+    $("screen").hidden = true;
     $("words").open = true;
     document.documentElement.dataset.ready = "no";
   }

@@ -2,7 +2,7 @@
 // It draws nothing.
 
 const BEGINS = new Set(["started", "election_timeout", "interval", "received", "requested", "durable", "failed",
-  "transfer_asked"]);
+  "transfer_asked", "change_asked", "snapshot_asked"]);
 const FATES = ["arrives", "lost", "cut off", "dropped by an act", "cut on its way", "finds nobody", "still on its way"];
 
 class Run {
@@ -24,6 +24,7 @@ class Run {
     this.folded = columns.folded;
     this.nodes = this.cutByNode();
     this.flights = this.readFlights();
+    this.clients = new Clients(this);
   }
 
   record(place) {
@@ -124,7 +125,7 @@ class Run {
     return {
       moment: c.frame_moment[row], up: c.frame_up[row], role: c.frame_role[row], term: c.frame_term[row],
       commit: c.frame_commit[row], applied: c.frame_applied[row], last: c.frame_last[row], covered: c.frame_covered[row],
-      storedTerm: c.frame_stored_term[row], vote: c.frame_vote[row],
+      storedTerm: c.frame_stored_term[row], vote: c.frame_vote[row], configuration: c.frame_configuration[row],
     };
   }
 
@@ -139,7 +140,8 @@ class Run {
       const { from, at, length } = changes[i];
       for (let index = Math.max(from, low); index < Math.min(from + length, limit); index++) {
         const entry = at + index - from;
-        found[index - low] = { term: this.c[which + "_term"][entry], client: this.c[which + "_client"][entry], serial: this.c[which + "_serial"][entry] };
+        found[index - low] = { term: this.c[which + "_term"][entry], client: this.c[which + "_client"][entry], serial: this.c[which + "_serial"][entry],
+          configuration: this.c[which + "_configuration"][entry] };
       }
       limit = Math.min(limit, from);
     }

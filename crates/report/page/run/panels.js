@@ -1,4 +1,4 @@
-// The panels below the diagram: the causes of a violation or the events, the selected step, the nodes and their logs.
+// The panels around the diagram: the causes of a violation or the events, the selected step, the nodes and their logs.
 // Text is always inserted as text, so nothing in a run can become markup.
 
 const $ = (id) => document.getElementById(id);
@@ -25,33 +25,36 @@ class Panels {
     const { head } = this.run;
     $("name").textContent = head.name;
     const bug = head.bug ? ` (bug: ${head.bug})` : "";
-    $("subject").textContent = head.about;
+    $("subject").textContent = $("subject").title = $("about").textContent = head.about;
     $("facts").textContent = `${head.system}${bug}, ${head.nodes} nodes, seed ${head.seed}, ${grouped(head.steps)} steps, ${seconds(head.time_ns)}`;
-    $("facts").after(...(head.notes || []).map((note) => element("p", `note: ${note}`)));
     $("replay").textContent = head.replay;
     const box = $("finding");
     box.hidden = false;
     box.replaceChildren();
     const { finding } = head;
+    const notes = (head.notes || []).map((note) => element("p", `note: ${note}`));
     if (!finding) {
       box.append(element("strong", head.standing === "held" ? "✓ no violation" : "✗ expectation not met"));
       head.unmet.forEach((text) => box.append(element("p", text)));
       box.classList.add(head.standing);
+      box.append(...notes);
       return;
     }
     const title = element("p");
     title.append(element("strong", `✗ ${finding.title}`), " at ", stepLink(finding.step), `, ${seconds(finding.time)}`);
-    box.append(title);
+    const facts = element("p");
+    box.append(title, facts);
     finding.facts.forEach((fact) => {
-      const line = element("p", fact.text + " at ");
+      const line = element("span", fact.text + " at ", { class: "fact" });
       line.append(stepLink(fact.step));
-      box.append(line);
+      facts.append(line);
     });
     head.early.forEach((early) => {
-      const line = element("p", `protocol invariant: ${early.title} at `, { class: "early" });
-      line.append(stepLink(early.step), `: ${early.facts.map((fact) => fact.text).join("; ")}`);
+      const line = element("p", `protocol invariant: ${early.title} at `, { class: "early", title: early.facts.map((fact) => fact.text).join("; ") });
+      line.append(stepLink(early.step));
       box.append(line);
     });
+    box.append(...notes);
   }
 
   fillStory() {
@@ -73,6 +76,25 @@ class Panels {
     }));
   }
 
+  // Committed entries that were overwritten after the violation.
+  fillAftermath(labels) {
+    const lost = labels.filter(({ kind, step }) => kind === "lost" && step > this.run.head.finding.step);
+    $("aftermath").hidden = !lost.length;
+    $("aftermath").querySelector("ul").replaceChildren(...lost.map(({ step, text }) => {
+      const item = element("li");
+      item.append(stepLink(step), ` ${text}`);
+      return item;
+    }));
+  }
+
+  // Scrolls the list, and not the page, as little as needed to show a line.
+  reveal(item) {
+    const list = $("why");
+    if (!item) return;
+    const top = item.getBoundingClientRect().top - list.getBoundingClientRect().top + list.scrollTop;
+    list.scrollTop = Math.min(Math.max(list.scrollTop, top + item.offsetHeight + 4 - list.clientHeight), top - 4);
+  }
+
   // To the step that is over at a moment, or to what was done to the cluster then.
   link(moment, text) {
     const step = this.run.c.moment_step[moment];
@@ -88,6 +110,7 @@ class Panels {
       if (Number(item.dataset.moment) === moment) item.setAttribute("aria-current", "step");
       else item.removeAttribute("aria-current");
     });
+    this.reveal(document.querySelector("#story li[aria-current]"));
   }
 
   showStep(moment) {
@@ -138,7 +161,8 @@ class Panels {
 
   showNodes(moment) {
     const { run } = this;
-    const rows = [["", "role", "term", "votedFor", "commitIndex", "lastApplied", "last index"]];
+    const changes = run.head.configurations.length > 1;
+    const rows = [["", "role", "term", "vote", "commit", "applied", "last", ...(changes ? ["configuration"] : [])]];
     const table = $("nodes");
     const head = element("tr");
     rows[0].forEach((title) => head.append(element("th", title, { scope: "col" })));
@@ -148,26 +172,32 @@ class Panels {
       const before = moment ? run.frame(node, moment - 1) : now;
       const row = element("tr", undefined, { "data-node": nodeName(node), class: node === acting ? "acting" : undefined });
       row.append(element("th", nodeName(node), { scope: "row" }));
-      const vote = now.vote ? `${nodeName(now.vote - 1)} (term ${now.storedTerm})` : "–";
-      const cells = [["role", now.up ? ROLES[now.role] : "down"], ["term", now.up ? `${now.term}` : `${now.storedTerm}`],
+      const vote = now.vote ? nodeName(now.vote - 1) + (now.up && now.storedTerm !== now.term ? ` (term ${now.storedTerm})` : "") : "–";
+      const standing = standingOf(run, node, now.configuration);
+      const role = standing === "voter" ? ROLES[now.role] : now.role ? `${ROLES[now.role]}, ${standing}` : standing;
+      const cells = [["role", now.up ? role : "down"], ["term", now.up ? `${now.term}` : `${now.storedTerm}`],
         ["vote", vote], ["commit", now.up ? now.commit : "–"], ["applied", now.up ? now.applied : "–"], ["last", now.up ? now.last : "–"]];
+      if (changes) cells.push(["configuration", now.up ? run.head.configurations[now.configuration].text.replace("voters {}", "none") : "–"]);
       cells.forEach(([name, text]) => {
         const changed = name in now && now[name] !== before[name];
-        row.append(element("td", text, { "data-field": name, class: changed ? "changed" : undefined }));
+        row.append(element("td", text, { "data-field": name, title: name === "configuration" && text, class: changed ? "changed" : undefined }));
       });
       return row;
     });
     table.replaceChildren(head, ...body);
   }
 
-  // The part of the logs around the lowest commit index, which is where they differ.
+  // The part of the logs around the entry that the violation is about, once a log has it. Otherwise the part around
+  // the lowest commit index of the members, which is where logs differ.
   window(moment) {
     const frames = this.run.nodes.map((_, node) => this.run.frame(node, moment));
     const ends = this.run.nodes.map((_, node) => Math.max(frames[node].last, this.storedEnd(node, moment)));
     const high = Math.max(1, ...ends);
-    const room = Math.max(8, Math.floor(($("cluster").clientWidth - 50) / 40));
-    const lowest = Math.min(...frames.filter((frame) => frame.up).map((frame) => frame.commit), high);
-    const low = Math.max(1, Math.min(high - room + 1, Math.max(lowest - 2, 1)));
+    const room = Math.max(3, Math.floor(($("log-room").clientWidth - 34) / 42));
+    const members = frames.filter((frame, node) => frame.up && standingOf(this.run, node, frame.configuration) !== "non-member");
+    const contested = this.run.head.contested_index;
+    const start = contested && contested <= high ? contested - (room >> 1) : Math.min(...members.map((frame) => frame.commit), high) - 2;
+    const low = Math.max(1, Math.min(high - room + 1, start));
     return { low, high: Math.min(high, low + room - 1) };
   }
 
@@ -183,8 +213,8 @@ class Panels {
   showLogs(moment) {
     const { low, high } = this.window(moment);
     const head = element("tr");
-    head.append(element("th", ""));
-    for (let index = low; index <= high; index++) head.append(element("th", index, { scope: "col" }));
+    head.append(element("th", "log", { scope: "col" }));
+    for (let index = low; index <= high; index++) head.append(element("th", index, { scope: "col", class: index === this.run.head.contested_index && "contested" }));
     const rows = this.run.nodes.map((_, node) => this.logRow(node, moment, low, high));
     $("logs").replaceChildren(head, ...rows);
   }
@@ -208,8 +238,9 @@ class Panels {
     const committed = now.up && index <= now.commit;
     const applied = now.up && index <= now.applied;
     const covered = index <= now.covered;
-    const marks = (committed ? "◆" : "") + (applied ? "●" : "");
-    const what = `entry ${index} (term ${entry.term}): ${entry.client ? commandName(entry.client, entry.serial) : "no command"}`;
+    const configuration = entry.configuration ? this.run.head.configurations[entry.configuration - 1].text : "";
+    const marks = (configuration ? "⚙" : "") + (committed ? "◆" : "") + (applied ? "●" : "");
+    const what = `entry ${index} (term ${entry.term}): ${entry.client ? commandName(entry.client, entry.serial) : configuration || "no command"}`;
     const title = what + (committed ? ", committed" : "") + (applied ? ", applied" : "") + (durable ? "" : ", not durable") + (covered ? ", in a snapshot" : "");
     const cell = element("td", undefined, { title, class: `entry${durable ? "" : " volatile"}${covered ? " covered" : ""}`, "data-term": entry.term, "data-index": index });
     cell.style.setProperty("--hue", `var(${termHue(entry.term)})`);
@@ -218,4 +249,4 @@ class Panels {
   }
 }
 
-const sameEntry = (a, b) => Boolean(a && b && a.term === b.term && a.client === b.client && a.serial === b.serial);
+const sameEntry = (a, b) => Boolean(a && b && a.term === b.term && a.client === b.client && a.serial === b.serial && a.configuration === b.configuration);

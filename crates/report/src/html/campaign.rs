@@ -3,6 +3,7 @@
 //! The page is made from the files that a campaign leaves: `summary.json`, its capsules and `zoo.json`.
 
 use crate::html::fill::{fill, packed};
+use crate::html::{Shown, page_with, parts};
 use crate::sections::headline::heading;
 use crate::text::format::{counted, escaped};
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ use whitewater_check::property::Property;
 use whitewater_sim::measure::Measure;
 
 const SCRIPT: &str = concat!(include_str!("../../page/run/data.js"), include_str!("../../page/campaign.js"));
-const STYLE: &str = concat!(include_str!("../../page/run.css"), include_str!("../../page/campaign.css"));
+const STYLE: &str = concat!(include_str!("../../page/base.css"), include_str!("../../page/campaign.css"));
 
 /// The files of a campaign.
 #[derive(Clone, Debug, Default)]
@@ -31,9 +32,26 @@ pub struct Left {
     pub replay: String,
 }
 
+/// The runs of a campaign's capsules, which its page can open.
+#[derive(Clone, Debug, Default)]
+pub struct Runs(BTreeMap<String, [String; 3]>);
+
+impl Runs {
+    /// Adds the run of the capsule with this file name.
+    pub fn add(&mut self, capsule: &str, run: &Shown<'_>) {
+        self.0.insert(capsule.to_owned(), parts(run));
+    }
+}
+
 /// The page of a campaign.
 #[must_use]
 pub fn campaign_page(left: &Left) -> String {
+    campaign_page_with(left, &Runs::default())
+}
+
+/// The page of a campaign, on which failures link to these runs.
+#[must_use]
+pub fn campaign_page_with(left: &Left, runs: &Runs) -> String {
     let capsules: BTreeMap<&String, BTreeSet<&str>> =
         left.capsules.iter().map(|(name, capsule)| (name, faults(capsule))).collect();
     let mut summary = left.summary.clone();
@@ -53,6 +71,9 @@ pub fn campaign_page(left: &Left) -> String {
         "replay": left.replay,
         "about": about(),
         "labels": labels,
+        "runs": runs.0,
+        // The runs share one copy of the viewer.
+        "viewer": (!runs.0.is_empty()).then(|| page_with(["@@PART@@"; 3])),
         "columns": [],
     });
     let data = packed(&[head.to_string().as_bytes(), b"\n"]);

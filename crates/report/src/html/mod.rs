@@ -3,6 +3,8 @@
 //! | part | file |
 //! |---|---|
 //! | the data of a run | `run` |
+//! | recording it | [`recorded`] |
+//! | the entry and the client operations that its violation is about | `contested` |
 //! | its numbers, in compact columns | `columns` |
 //! | a campaign | [`campaign`] |
 //! | filling in the template | `fill` |
@@ -12,7 +14,9 @@
 
 pub mod campaign;
 mod columns;
+mod contested;
 mod fill;
+pub mod recorded;
 mod records;
 mod run;
 
@@ -29,12 +33,17 @@ use whitewater_sim::verdict::Verdict;
 /// The largest number of trace lines that the page contains as text.
 const MOST_LINES: usize = 1000;
 
+const STYLE: &str = concat!(include_str!("../../page/base.css"), include_str!("../../page/run.css"));
+
 const SCRIPT: &str = concat!(
     include_str!("../../page/run/data.js"),
     include_str!("../../page/run/words.js"),
     include_str!("../../page/run/model.js"),
     include_str!("../../page/run/axis.js"),
     include_str!("../../page/run/draw.js"),
+    include_str!("../../page/run/spacing.js"),
+    include_str!("../../page/run/features.js"),
+    include_str!("../../page/run/clients.js"),
     include_str!("../../page/run/labels.js"),
     include_str!("../../page/run/panels.js"),
     include_str!("../../page/run/main.js"),
@@ -58,17 +67,23 @@ pub struct Shown<'a> {
 /// The HTML page of a run.
 #[must_use]
 pub fn run_page(run: &Shown<'_>) -> String {
+    let [title, text, data] = parts(run);
+    page_with([&title, &text, &data])
+}
+
+/// The placeholders for the parts of a page that depend on the run.
+const PLACEHOLDERS: [&str; 3] = ["@@TITLE@@", "@@TEXT@@", "@@DATA@@"];
+
+/// The title, the text version and the data, ready to be inserted.
+fn parts(run: &Shown<'_>) -> [String; 3] {
     let title = format!("{}, seed {}", run.subject.name, run.verdict.seed);
     let (head, columns) = run::told(run);
-    let data = packed(&[head.as_bytes(), b"\n", &columns]);
-    let texts = [
-        ("@@TITLE@@", escaped(&title)),
-        ("@@STYLE@@", include_str!("../../page/run.css").to_owned()),
-        ("@@TEXT@@", escaped(&in_words(run))),
-        ("@@DATA@@", data),
-        ("@@SCRIPT@@", SCRIPT.to_owned()),
-    ];
-    let texts = texts.each_ref().map(|(mark, text)| (*mark, text.as_str()));
+    [escaped(&title), escaped(&in_words(run)), packed(&[head.as_bytes(), b"\n", &columns])]
+}
+
+fn page_with(parts: [&str; 3]) -> String {
+    let [title, text, data] = std::array::from_fn(|part| (PLACEHOLDERS[part], parts[part]));
+    let texts = [title, ("@@STYLE@@", STYLE), text, data, ("@@SCRIPT@@", SCRIPT)];
     fill(include_str!("../../page/run.html"), &texts)
 }
 

@@ -32,6 +32,9 @@ struct Template {
     peer: u8,
     /// Whether the record says nothing new, so that the page may hide it.
     folded: bool,
+    /// The name of a message that is not one of the paper's four.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<&'static str>,
     /// The names of the values, as in `--events`.
     fields: Vec<&'static str>,
     text: Vec<Part>,
@@ -51,6 +54,8 @@ struct Band {
     from: usize,
     to: usize,
     nodes: Vec<u8>,
+    /// The groups into which it splits the cluster, if it does.
+    groups: Vec<Vec<u8>>,
 }
 
 /// Writes the columns of the records, and returns the tables that they refer to.
@@ -61,8 +66,12 @@ pub(super) fn write_records(columns: &mut Columns, records: &[Record], timeline:
         let (name, details) = event_fields::of(record, &LinkState::default());
         let (fields, values): (Vec<_>, Vec<_>) = details.numbers().take(VALUES.len()).unzip();
         let event = record.event();
-        let peer = event.message().map_or(0, |message| message.peer.0);
-        let template = Template { kind: kind(event), peer, folded, fields, text: parts(&text, &values) };
+        let peer = if event.message().is_some() || name.starts_with("transfer") { record.peer.0 } else { 0 };
+        let message = event.message().map(|message| message.kind);
+        let message =
+            message.filter(|kind| matches!(kind, Kind::Named(_) | Kind::InstallSnapshot)).map(Kind::name);
+        let template =
+            Template { kind: kind(event), peer, folded, message, fields, text: parts(&text, &values) };
         rows.push((intern(&mut whats, name), intern(&mut templates, template), values));
     }
     let by = |value: fn(&Record) -> u64| records.iter().map(value);
@@ -81,12 +90,12 @@ pub(super) fn write_records(columns: &mut Columns, records: &[Record], timeline:
     Tables { whats: by_number(whats), templates: by_number(templates), bands: bands(records) }
 }
 
-fn intern<T: Ord>(numbers: &mut BTreeMap<T, u64>, value: T) -> u64 {
+pub(super) fn intern<T: Ord>(numbers: &mut BTreeMap<T, u64>, value: T) -> u64 {
     let next = numbers.len() as u64;
     *numbers.entry(value).or_insert(next)
 }
 
-fn by_number<T>(numbers: BTreeMap<T, u64>) -> Vec<T> {
+pub(super) fn by_number<T>(numbers: BTreeMap<T, u64>) -> Vec<T> {
     let sorted: BTreeMap<u64, T> = numbers.into_iter().map(|(value, number)| (number, value)).collect();
     sorted.into_values().collect()
 }
@@ -126,12 +135,17 @@ fn bands(records: &[Record]) -> Vec<Band> {
     let (mut links, mut bands) = (LinkState::default(), BTreeMap::new());
     for (place, record) in records.iter().enumerate() {
         for (from, partition) in links.partitions() {
-            let nodes = nodes_of(partition.nodes).map(|node| node.0);
-            bands.entry(from).or_insert_with(|| Band { from, to: from, nodes: nodes.collect() }).to = place;
+            let groups = || partition.groups().into_iter().map(numbers).collect();
+            let new = || Band { from, to: from, nodes: numbers(partition.nodes), groups: groups() };
+            bands.entry(from).or_insert_with(new).to = place;
         }
         links.apply(place, record);
     }
     bands.into_values().collect()
+}
+
+pub(super) fn numbers(nodes: u64) -> Vec<u8> {
+    nodes_of(nodes).map(|node| node.0).collect()
 }
 
 /// How many steps back the cause of a record is. 0 if there is none.

@@ -7,18 +7,21 @@ use crate::encoding::big_numbers::Exact;
 use crate::exemptions::notes;
 use crate::html::Shown;
 use crate::html::columns::{Column, Columns};
-use crate::html::records::{Tables, write_records};
+use crate::html::contested::Contested;
+use crate::html::records::{Tables, by_number, intern, numbers, write_records};
 use crate::sections::headline::heading;
 use crate::sections::shrunk::{needs, spared};
 use crate::timeline::highlights::{Event, elections, events};
 use crate::timeline::messages::{Fate, flights};
 use crate::timeline::slice::steps;
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat_n;
 use whitewater_campaign::film::Film;
 use whitewater_campaign::film::reel::{Change, Frame, Reel};
 use whitewater_campaign::why::Line;
 use whitewater_check::finding::{Fact, Finding};
+use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Entry, NodeId};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{LogLine, Record, What};
@@ -49,9 +52,32 @@ struct Head<'a> {
     lit: BTreeSet<u32>,
     #[serde(flatten)]
     tables: Tables,
+    #[serde(flatten)]
+    contested: Contested,
+    /// The configurations that the columns refer to.
+    configurations: Vec<Configuration>,
     replay: String,
     counts: Counts,
     columns: &'a [Column],
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
+struct Configuration {
+    text: String,
+    /// In a joint configuration, the old and the new ones.
+    voters: Vec<u8>,
+    learners: Vec<u8>,
+}
+
+/// Numbers the configurations of a run.
+#[derive(Default)]
+struct Configurations(BTreeMap<Configuration, u64>);
+
+impl Configurations {
+    fn number(&mut self, members: Membership) -> u64 {
+        let (voters, learners) = (numbers(members.voters | members.outgoing), numbers(members.learners));
+        intern(&mut self.0, Configuration { text: members.to_string(), voters, learners })
+    }
 }
 
 #[derive(Serialize)]
@@ -119,9 +145,11 @@ pub(super) fn told(run: &Shown<'_>) -> (String, Vec<u8>) {
     write_flights(&mut columns, run.film);
     write_moments(&mut columns, run.film);
     let reels: Vec<&Reel> = (0..run.film.nodes()).map(|node| run.film.reel(NodeId(node))).collect();
-    write_frames(&mut columns, &reels);
-    write_log(&mut columns, LogNames::MEMORY, reels.iter().map(|reel| reel.memory.changes.as_slice()));
-    write_log(&mut columns, LogNames::DISK, reels.iter().map(|reel| reel.disk.changes.as_slice()));
+    let mut configurations = Configurations::default();
+    write_frames(&mut columns, &reels, &mut configurations);
+    let (memory, disk) = reels.iter().map(|reel| (&reel.memory.changes, &reel.disk.changes)).unzip();
+    write_log(&mut columns, LogNames::MEMORY, memory, &mut configurations);
+    write_log(&mut columns, LogNames::DISK, disk, &mut configurations);
     let counts = Counts {
         frames: reels.iter().map(|reel| reel.frames.len()).collect(),
         memory: reels.iter().map(|reel| reel.memory.changes.len()).collect(),
@@ -131,7 +159,7 @@ pub(super) fn told(run: &Shown<'_>) -> (String, Vec<u8>) {
         true => events(records, &timeline),
         false => Vec::new(),
     };
-    let head = head(run, &events, tables, counts, &columns.index);
+    let head = head(run, &events, tables, counts, by_number(configurations.0), &columns.index);
     (serde_json::to_string(&head).expect("words and numbers can be written"), columns.bytes)
 }
 
@@ -140,6 +168,7 @@ fn head<'a>(
     events: &'a [Event],
     tables: Tables,
     counts: Counts,
+    configurations: Vec<Configuration>,
     columns: &'a [Column],
 ) -> Head<'a> {
     let Shown { subject, verdict, film, story, .. } = *run;
@@ -177,6 +206,8 @@ fn head<'a>(
             steps(film, verdict, &elections(film.tape().records(), events))
         },
         tables,
+        contested: Contested::of(run),
+        configurations,
         replay: subject.again(verdict.seed),
         counts,
         columns,
@@ -267,7 +298,7 @@ fn write_moments(columns: &mut Columns, film: &Film) {
     columns.add_deltas("moment_noted", moments.iter().map(|moment| moment.noted as u64));
 }
 
-fn write_frames(columns: &mut Columns, reels: &[&Reel]) {
+fn write_frames(columns: &mut Columns, reels: &[&Reel], configurations: &mut Configurations) {
     let frames = || reels.iter().flat_map(|reel| reel.frames.iter());
     let by = |value: fn(&Frame) -> u64| frames().map(move |(_, frame)| value(frame));
     columns.add_deltas("frame_moment", frames().map(|(moment, _)| *moment as u64));
@@ -279,6 +310,11 @@ fn write_frames(columns: &mut Columns, reels: &[&Reel]) {
     columns.add_deltas("frame_last", by(|frame| frame.last_index));
     columns.add_deltas("frame_covered", by(|frame| frame.covered));
     columns.add_deltas("frame_stored_term", by(|frame| frame.stored_term));
+    // The members rarely change, and numbering them formats them.
+    let runs = frames().map(|(_, frame)| frame.members).collect::<Vec<_>>();
+    let runs =
+        runs.chunk_by(PartialEq::eq).flat_map(|run| repeat_n(configurations.number(run[0]), run.len()));
+    columns.add("frame_configuration", runs);
     columns.add("frame_vote", by(|frame| frame.stored_vote.map_or(0, |node| u64::from(node.0) + 1)));
 }
 
@@ -290,6 +326,8 @@ struct LogNames {
     term: &'static str,
     client: &'static str,
     serial: &'static str,
+    /// 1 more than the number of the entry's configuration, or 0.
+    configuration: &'static str,
 }
 
 impl LogNames {
@@ -300,6 +338,7 @@ impl LogNames {
         term: "memory_term",
         client: "memory_client",
         serial: "memory_serial",
+        configuration: "memory_configuration",
     };
     const DISK: Self = Self {
         moment: "disk_moment",
@@ -308,18 +347,30 @@ impl LogNames {
         term: "disk_term",
         client: "disk_client",
         serial: "disk_serial",
+        configuration: "disk_configuration",
     };
 }
 
-fn write_log<'a>(columns: &mut Columns, names: LogNames, logs: impl Iterator<Item = &'a [Change]>) {
-    let changes: Vec<&Change> = logs.flatten().collect();
+fn write_log(
+    columns: &mut Columns,
+    names: LogNames,
+    logs: Vec<&Vec<Change>>,
+    configurations: &mut Configurations,
+) {
+    let changes: Vec<&Change> = logs.into_iter().flatten().collect();
     let entries = || changes.iter().flat_map(|change| change.entries.iter());
-    let client = |entry: &Entry| entry.command.map_or(0, |command| u64::from(command.client()) + 1);
-    let serial = |entry: &Entry| entry.command.map_or(0, |command| command.serial());
+    let request = |entry: &Entry| entry.command.filter(|command| Membership::of(*command).is_none());
+    let client = |entry: &Entry| request(entry).map_or(0, |command| u64::from(command.client()) + 1);
+    let serial = |entry: &Entry| request(entry).map_or(0, |command| command.serial());
     columns.add_deltas(names.moment, changes.iter().map(|change| change.moment as u64));
     columns.add_deltas(names.from, changes.iter().map(|change| change.from));
     columns.add(names.length, changes.iter().map(|change| change.entries.len() as u64));
     columns.add_deltas(names.term, entries().map(|entry| entry.term));
     columns.add(names.client, entries().map(client));
     columns.add(names.serial, entries().map(serial));
+    let members = entries().map(|entry| entry.command.and_then(Membership::of));
+    columns.add(
+        names.configuration,
+        members.map(|members| members.map_or(0, |it| configurations.number(it) + 1)),
+    );
 }

@@ -23,7 +23,7 @@ use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::debug::Debugger;
 use whitewater_campaign::replay::{Replay as Replayed, replay as run_again};
-use whitewater_campaign::shrink::{Case, needs_with};
+use whitewater_campaign::shrink::needs_of_capsule;
 use whitewater_campaign::summary::Summary;
 use whitewater_campaign::why::Story;
 use whitewater_report::debug::result;
@@ -165,19 +165,9 @@ pub(crate) fn capsule_of(loaded: Loaded, quiet: bool, program: &str) -> Result<C
     Ok(Capsule { found, ladder, seed, loaded })
 }
 
-/// The positions in the timeline of the faults that the violation needs. `None` for a capsule that was not shrunk.
-pub(crate) fn needed(found: &Found, batch: &Batch<'_>) -> Option<Vec<usize>> {
-    found.shrunk_from.as_ref()?;
-    let plan = batch.plan(batch.seeds.first());
-    Some(needs_with(
-        &Case { plan, property: found.property, runner: batch.runner },
-        batch.scenario.exemptions(),
-    ))
-}
-
 /// Describes the faults that the violation needs.
 pub(crate) fn needed_in_words(capsule: &Capsule, batch: &Batch<'_>) -> Option<Vec<String>> {
-    needed(&capsule.found, batch).map(|places| needs(&batch.plan(capsule.seed), &places))
+    needs_of_capsule(&capsule.found, batch).map(|places| needs(&batch.plan(capsule.seed), &places))
 }
 
 /// The verdict and the explanation for a capsule. `None` if its run differs from the recorded one.
