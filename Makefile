@@ -17,7 +17,7 @@ FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
 .PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
-.PHONY: test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-instructions
+.PHONY: playground test-playground lint-javascript test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-instructions
 help:
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST)
 run: ## run every scenario
@@ -34,12 +34,15 @@ test-campaigns:
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3
 # `packages` comes last, because it replaces the tested command with an unoptimised one.
 test-all: test lint api test-variants test-noraft ## everything that CI runs
-	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-languages test-machines packages
+	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-machines packages
 	@.ci/summary
-lint: ## clippy on all code, feature-gated adapters included, and shellcheck
+lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
-	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json
+	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json \
+		crates/playground/build
+lint-javascript: ## ESLint and TypeScript on the scripts that eslint.config.mjs lists
+	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'npm ci --silent && npm run --silent lint'
 api: ## documentation warnings, and the public API against the released one; API=--write records a release
 	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
 		cargo doc --workspace --lib --no-deps $(LIBRARIES)
@@ -56,6 +59,15 @@ test-libraries: ## the adapters for other Rust libraries, and what was found in 
 		--test raftbare --test raft_rs --test published --test untamed
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
+playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown
+	crates/playground/build $(TARGET)/playground
+test-playground: ## build the playground, and use it in Chromium
+ifeq ($(wildcard $(shell $(if $(WASM_TOOLCHAIN),$(WASM_TOOLCHAIN)/)rustc --print target-libdir --target wasm32-unknown-unknown)),)
+	$(STEP) playground echo 'skipped: playground: the Rust target wasm32-unknown-unknown is not installed'
+else
+	$(STEP) 'build of the playground' $(MAKE) --no-print-directory playground
+	$(STEP) playground $(call with,chromedriver,playground) $(CARGO_TEST) --test browser -- --test-threads 1 --ignored playground
+endif
 test-languages: ## the clients for other languages, and the Raft libraries written in them
 	$(STEP) languages $(TEST_BUILD) crates/systems/languages/test $(abspath $(TESTED))
 test-machines: ## a campaign on Slurm, and the example for Kubernetes

@@ -1,4 +1,5 @@
-//! Measures how fast the HTML page of a run with 100,000 steps opens and draws. Needs chromedriver.
+//! Measures how fast the HTML page of a run with 100,000 steps opens and draws, and how fast the playground
+//! responds. Needs chromedriver, and `make playground` first.
 //!
 //! `cargo bench -p whitewater-cli --bench page`
 
@@ -12,7 +13,11 @@ use assert_cmd::Command;
 use driver::Browser;
 use std::path::Path;
 
+#[path = "../tests/browser/server.rs"]
+mod server;
+
 fn main() {
+    playground();
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("benchmark.html");
     let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/campaign/long.json");
     let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
@@ -31,4 +36,26 @@ fn main() {
     let frame = browser.ask(script).as_f64().unwrap();
     println!("time to open, best of three: {open:.2?} (target: under 2s)");
     println!("median frame time: {frame:.1}ms (target: under 25ms)");
+}
+
+fn playground() {
+    let url = server::serve(&server::playground());
+    // A new browser each time, so that nothing is cached.
+    let measure = |_| {
+        let browser = Browser::open(1366, 768, false);
+        let drawn = browser.visit_url(&url);
+        let began = std::time::Instant::now();
+        browser.click("#fuzz");
+        browser.wait_until_ready();
+        assert!(browser.text("return document.getElementById('status').textContent").contains("shrunk"));
+        (drawn, began.elapsed())
+    };
+    let (mut drawn, mut found): (Vec<_>, Vec<_>) = (0..5).map(measure).unzip();
+    drawn.sort();
+    found.sort();
+    println!("playground, first run drawn, median of five: {:.2?} (target: under 1s)", drawn[2]);
+    println!(
+        "playground, forgets-vote found and shrunk, median of five: {:.2?} (target: under 5s)",
+        found[2]
+    );
 }

@@ -6,6 +6,7 @@
 mod adapters;
 #[doc(hidden)]
 pub mod go_files;
+#[cfg(not(target_family = "wasm"))]
 pub mod program;
 pub mod whitewater;
 

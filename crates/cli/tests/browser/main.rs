@@ -7,8 +7,11 @@
 mod campaign;
 mod driver;
 mod hostile;
+mod layout;
 mod long;
+mod playground;
 mod run;
+mod server;
 
 use assert_cmd::Command;
 use driver::Browser;

@@ -6,8 +6,19 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The crates from the bottom to the top. Each may use those before it, in its tests, too.
-const FLOORS: [&str; 10] =
-    ["built-in", "raft", "check", "scenario", "sim", "systems", "campaign", "report", "cli", "whitewater"];
+const FLOORS: [&str; 11] = [
+    "built-in",
+    "raft",
+    "check",
+    "scenario",
+    "sim",
+    "systems",
+    "campaign",
+    "report",
+    "playground",
+    "cli",
+    "whitewater",
+];
 
 /// What each name uses.
 type Uses = BTreeMap<String, BTreeSet<String>>;

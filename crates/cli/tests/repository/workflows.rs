@@ -42,16 +42,18 @@ fn the_one_to_copy_needs_nothing_of_this_repository() {
 }
 
 /// From which version on an action runs on Node 24. GitHub has removed the one before.
-const ON_NODE_24: [(&str, u32); 4] = [
+const ON_NODE_24: [(&str, u32); 6] = [
     ("actions/cache", 5),
     ("actions/checkout", 5),
+    ("actions/deploy-pages", 5),
     ("actions/download-artifact", 7),
     ("actions/upload-artifact", 6),
+    ("actions/upload-pages-artifact", 5),
 ];
 
 #[test]
 fn actions_run_on_a_node_that_github_has() {
-    for file in [TO_COPY, OURS, TESTS, RELEASE] {
+    for file in [TO_COPY, OURS, TESTS, RELEASE, ".github/workflows/playground.yml"] {
         let workflow = workflow(file);
         for used in steps(&workflow).iter().filter_map(|step| step["uses"].as_str()) {
             let (action, version) = used.split_once("@v").unwrap();

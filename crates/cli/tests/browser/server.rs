@@ -1,0 +1,43 @@
+//! Serves a folder on loopback, because a page from a file can start no worker.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+
+/// The folder that `make playground` writes.
+pub(crate) fn playground() -> PathBuf {
+    let site = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("playground");
+    assert!(site.join("whitewater.wasm").exists(), "run `make playground` first");
+    site
+}
+
+/// Returns the address of the folder. It is served below a path, as on GitHub Pages, until the process ends.
+pub(crate) fn serve(folder: &Path) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/site/", listener.local_addr().unwrap());
+    let folder = folder.to_owned();
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let folder = folder.clone();
+            std::thread::spawn(move || respond(&stream, &folder));
+        }
+    });
+    url
+}
+
+fn respond(mut stream: &TcpStream, folder: &Path) -> Option<()> {
+    let head: Vec<String> =
+        BufReader::new(stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let name = head.first()?.split(' ').nth(1)?.strip_prefix("/site/").filter(|name| !name.contains('/'))?;
+    let name = if name.is_empty() { "index.html" } else { name };
+    let kind = match name.rsplit('.').next() {
+        Some("html") => "text/html",
+        Some("css") => "text/css",
+        Some("js") => "text/javascript",
+        _ => "application/octet-stream",
+    };
+    let body = std::fs::read(folder.join(name)).ok()?;
+    write!(stream, "HTTP/1.0 200 OK\r\nContent-Type: {kind}\r\nContent-Length: {}\r\n\r\n", body.len())
+        .ok()?;
+    stream.write_all(&body).ok()
+}

@@ -1,0 +1,74 @@
+//! The simulator for the browser: a WebAssembly module without imports.
+//!
+//! `site/worker.js` writes a JSON request into the one buffer, calls [`call`], and reads the JSON response from the same
+//! buffer. The module keeps nothing between requests, so the worker can replace it after a panic. `site/types.d.ts`
+//! describes the same values for the page.
+
+mod edit;
+mod fuzz;
+mod run;
+mod setup;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+use setup::Setup;
+use std::cell::RefCell;
+use whitewater_systems::bugs::BUGS;
+
+thread_local!(static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) });
+
+#[derive(Deserialize)]
+#[serde(tag = "task", rename_all = "snake_case")]
+enum Request {
+    Catalog,
+    Run { setup: Setup },
+    Fuzz { setup: Setup, first: u32, count: u32 },
+    Shrink { setup: Setup },
+}
+
+/// Resizes the buffer, and returns its address.
+#[expect(unsafe_code, reason = "exported to JavaScript")]
+#[unsafe(no_mangle)]
+pub extern "C" fn whitewater_buffer(length: usize) -> *mut u8 {
+    BUFFER.with_borrow_mut(|buffer| {
+        buffer.resize(length, 0);
+        buffer.as_mut_ptr()
+    })
+}
+
+/// The length of the response or, after a trap, of the panic's message.
+#[expect(unsafe_code, reason = "exported to JavaScript")]
+#[unsafe(no_mangle)]
+pub extern "C" fn whitewater_length() -> usize {
+    BUFFER.with_borrow(Vec::len)
+}
+
+/// Replaces the request in the buffer by its response: `{"ok": ...}` or `{"error": "..."}`.
+#[expect(unsafe_code, reason = "exported to JavaScript")]
+#[unsafe(export_name = "whitewater_call")]
+pub extern "C" fn call() {
+    let request = BUFFER.take();
+    std::panic::set_hook(Box::new(|panic| BUFFER.set(panic.to_string().into_bytes())));
+    let response = respond(&request).map_or_else(|error| json!({ "error": error }), |ok| json!({ "ok": ok }));
+    BUFFER.set(response.to_string().into_bytes());
+}
+
+fn respond(request: &[u8]) -> Result<Value, String> {
+    match serde_json::from_slice(request).map_err(|error| format!("The request is not valid: {error}"))? {
+        Request::Catalog => Ok(catalog()),
+        Request::Run { setup } => run::run(&setup),
+        Request::Fuzz { setup, first, count } => fuzz::fuzz(&setup, first, count),
+        Request::Shrink { setup } => fuzz::shrink(&setup),
+    }
+}
+
+fn catalog() -> Value {
+    let scenarios = whitewater_built_in::ALL
+        .iter()
+        .map(|scenario| json!({ "name": scenario.name, "text": scenario.text }));
+    let bugs = BUGS.iter().map(|bug| json!({ "name": bug.name, "about": bug.about, "campaign": format!("campaign/{}", bug.campaign()) }));
+    json!({ "scenarios": Vec::from_iter(scenarios), "bugs": Vec::from_iter(bugs) })
+}
+
+#[cfg(test)]
+mod tests;
