@@ -60,7 +60,7 @@ macro_rules! runner {
 }
 
 /// The systems that come with Whitewater. They pass every scenario, except for the failures listed in
-/// `reports/found.md`.
+/// `reports/found.md` or in their `supports`.
 pub const SYSTEMS: &[Listed] = &[
     Listed {
         name: "whitewater",
@@ -113,7 +113,10 @@ pub const SYSTEMS: &[Listed] = &[
         name: "whitewater-service",
         about: "The built-in Raft through the API that services use, with CheckQuorum always on.",
         version: env!("CARGO_PKG_VERSION"),
-        supports: &["the options of whitewater, except single_changes, recover_wiped and planted bugs"],
+        supports: &[
+            "the options of whitewater, except single_changes, recover_wiped and planted bugs",
+            "membership changes in which a new voter is a learner first (so membership/old-majority-lost fails)",
+        ],
         runner: runner!(whitewater::service::Service),
     },
 ];

@@ -144,7 +144,8 @@ impl Builder {
         let snapshots = Snapshots::new(self.chunk_bytes, stored.snapshot, snapshot);
         let mut driver = Driver::new(self.id, storage, state_machine, timers, snapshots);
         // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
-        let rules = Rules { heard_before: |_| true, ..Rules::PAPER };
+        let has_run = stored.hard_state.current_term > 0;
+        let rules = if has_run { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
         let node = Node::start_with(features, now, config, rules, stored, &mut driver);
         driver.take_failure()?;
         Ok(Raft { node, driver, requests: 0 })

@@ -243,7 +243,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         })
     }
 
-    /// Starts an election now, unless this node leads, or has started or heard from a leader within the min election
+    /// Starts an election now, unless this node leads, or has restarted or heard from a leader within the min election
     /// timeout.
     ///
     /// # Errors
