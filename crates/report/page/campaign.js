@@ -92,7 +92,11 @@ function runLink(capsule, { runs, viewer, replay }) {
 
 function showKinds({ kinds, scenarios }, head) {
   const { replay: commands, about, labels } = head;
-  if (!kinds.length) return section("kinds", "failures", element("p", "✓ none"));
+  // An expectation over all seeds fails without any failing run.
+  const pooled = scenarios.filter(({ standing }) => standing === "unmet").flatMap(({ shown, expectations = [] }) => expectations
+    .filter(({ over_seeds, held }) => over_seeds && !held)
+    .map(({ what, measured }) => element("p", `✗ ${shown}, over all seeds: expected ${what}, measured ${measured}`, { class: "pooled" })));
+  if (!kinds.length) return section("kinds", "failures", ...(pooled.length ? pooled : [element("p", "✓ none")]));
   const rows = kinds.map((kind) => {
     const all = scenarios.find(({ file }) => file === kind.scenario);
     const facts = [...kind.facts.map((fact) => element("div", fact)), ...explained(kind)];
@@ -103,7 +107,7 @@ function showKinds({ kinds, scenarios }, head) {
       element("td", `seed ${grouped(kind.seed)}, step ${grouped(kind.step)}`), element("td", kind.capsule ? [...copied(commands + kind.capsule), runLink(kind.capsule, head)] : "–")];
   });
   const words = "Failures are grouped by property and by the chain of events that led to them. A protocol invariant catches a broken rule before it causes damage.";
-  return section("kinds", "failures", element("p", words, { class: "dim" }),
+  return section("kinds", "failures", ...pooled, element("p", words, { class: "dim" }),
     table(["failure", "rate", "runs", "smallest example", "found at", "replay"], rows));
 }
 

@@ -88,3 +88,26 @@ fn it_fits_a_narrow_window_and_has_dark_colours() {
         browser.ask("return document.documentElement.scrollWidth - document.documentElement.clientWidth");
     assert_eq!(wide, json!(0), "the page is wider than its window");
 }
+
+#[test]
+fn an_expectation_over_all_seeds_is_listed_as_a_failure() {
+    let folder = tempfile::tempdir().unwrap();
+    let args = [
+        "fuzz",
+        "campaign/liveness",
+        "--seeds",
+        "40",
+        "--bug",
+        "candidate-waits-for-ever",
+        "-q",
+        "--report-dir",
+    ];
+    Command::new(env!("CARGO_BIN_EXE_whitewater")).args(args).arg(folder.path()).assert().code(3);
+    let browser = Browser::open(1300, 900, false);
+    browser.visit(&page("pooled.html", &[folder.path().to_str().unwrap()]));
+    let failures = browser.text("return document.getElementById('kinds').innerText");
+    assert!(
+        failures.contains("expected election time p99 at most 2.000s, measured ") && !failures.contains('✓'),
+        "{failures}"
+    );
+}

@@ -128,3 +128,26 @@ fn the_diagram_returns_after_a_resize_to_zero() {
         assert!(before.len() > 20_000 && browser.text(pixels) == before, "after {style}");
     }
 }
+
+#[test]
+fn the_heading_says_what_was_expected_or_not_checked() {
+    let browser = Browser::open(1366, 768, false);
+    let heading = || browser.text("return document.getElementById('finding').innerText");
+    browser.visit(&page("wiped.html", &["disk/wiped-voter"]));
+    assert!(heading().starts_with("✓ as the scenario expects: "), "{}", heading());
+    let wipe = "const { moment } = page.run.head.story.find(({ text }) => text.includes('wiped'));
+        return page.run.c.moment_time[moment] / 1e6";
+    assert_eq!(browser.ask(wipe), 150);
+
+    let file = format!("{}/unchecked.json", env!("CARGO_TARGET_TMPDIR"));
+    let scenario = r#"{ "version": 1, "name": "unchecked", "about": "No quorum.", "nodes": 3, "run_for": "1s",
+        "timeline": [{ "at": "0ms", "do": { "crash": { "node": ["n1", "n2"] } }, "standing": true }],
+        "expect": [{ "sometimes": "term > 500" }] }"#;
+    std::fs::write(&file, scenario).unwrap();
+    browser.visit(&page("unchecked.html", &[&file]));
+    assert!(
+        heading().contains("liveness check skipped") && heading().contains("`sometimes term > 500`"),
+        "{}",
+        heading()
+    );
+}

@@ -122,6 +122,8 @@ fn it_opens_on_the_violation_and_can_be_walked_through() {
     assert_eq!(field(&browser, "n1", "role"), "down");
     browser.press("[");
     browser.press("[");
+    assert!(browser.text("return document.getElementById('happened').innerText").contains("n1  crashes"));
+    browser.press("[");
     assert_eq!(here(), "#s=19");
     let current = browser.text("return document.querySelector('#story li[aria-current=step]').innerText");
     assert!(current.contains("n1 commits entry 2 (term 2) in term 4"), "a screen reader hears {current}");

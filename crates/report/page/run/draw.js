@@ -59,7 +59,10 @@ class Diagram {
       if (last) last.to = place;
       segments.push({ from: place, to: this.run.records - 1, up, role, term, standing });
     }
-    return segments;
+    // Before its first step, a node has shown no term yet.
+    const start = this.run.whats.findIndex((what, place) => what === "started" && this.run.c.node[place] === node);
+    const shown = start < 0 ? -1 : this.run.placeOf(this.run.momentOf(this.run.c.step[start]));
+    return segments.length > 1 && segments[1].from <= shown ? segments.slice(1) : segments;
   }
 
   // Each partition, from its beginning to its end.

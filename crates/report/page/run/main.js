@@ -38,7 +38,10 @@ class Page {
       const { moment_time: times } = this.run.c;
       const moment = this.run.momentOf(finding.step);
       const last = lastAtMost(times, finding.time, 0, this.run.count);
-      return times[last] > times[moment] ? last : moment;
+      if (times[last] <= times[moment]) return moment;
+      const first = times.findIndex((time) => time === times[last]);
+      const fault = this.run.c.moment_step.subarray(first, last + 1).lastIndexOf(0);
+      return fault < 0 ? last : first + fault;
     }
     if (!story.length) return 0;
     // Of a run without a violation the first act, which may have a note, or else the first event.
@@ -324,12 +327,14 @@ class Page {
 function fillSigns() {
   const signs = ["thin, thick, thickest line: follower, candidate, leader; the colour is the term", "hatched: the node is down",
     "dashed line: a learner; dotted line: not a member, in the node's own configuration; ⚙: a new configuration",
-    "numbered circle: a line of the list; a filled one is the step that broke a rule",
+    "numbered circle: a line of the list; a filled one is the step that broke a rule; § and figure numbers are those of the Raft paper",
     "filled arrow: a request; open arrow: the reply; ×: the message was lost, dropped, blocked by a partition, or sent to a crashed node",
     "dotted arrow: a duplicate; dashed arrow: delivered out of order", "short line below a lane: fsync completed; ◆: commitIndex advanced",
     "○: an election timeout; ▴: a client request; ♛: a new leader", "✂: log truncated; †: a crash; ⚠: a disk fault; ≠: a partition, with a colour for each group",
     "▣: a snapshot is written; bar below a lane: a leadership transfer; other messages, such as PreVote, have their names on the arrows",
     "clients: each operation from its request to its reply, dashed if none came; ✗ and red: those that the violation is about",
+    "c2#1: the first request of client 2, and also the value that it writes; a key that was never written has the value 0",
+    "settle phase: the liveness check; it ends the faults, and may crash a minority of the nodes for good",
     "log: each box is an entry with its term; ◆ committed, ● applied, dashed border: not yet durable, stripes: compacted into a snapshot",
     "red: the violation"];
   $("signs").replaceChildren(...signs.map((sign) => element("li", sign)));

@@ -34,33 +34,30 @@ class Panels {
     const { finding } = head;
     const notes = (head.notes || []).map((note) => element("p", `note: ${note}`));
     if (!finding) {
-      box.append(element("strong", head.standing === "held" ? "✓ no violation" : "✗ expectation not met"));
+      box.append(element("strong", head.standing === "held" ? "✓ no violation" : `✗ ${head.stall ?? "expectation not met"}`));
       head.unmet.forEach((text) => box.append(element("p", text)));
       box.classList.add(head.standing);
       box.append(...notes);
       return;
     }
     const title = element("p");
-    title.append(element("strong", `✗ ${finding.title}`), " at ", stepLink(finding.step), `, ${seconds(finding.time)}`);
+    box.classList.toggle("held", head.standing === "held");
+    title.append(element("strong", `${head.standing === "held" ? "✓ as the scenario expects:" : "✗"} ${finding.title}`), " at ", stepLink(finding.step), `, ${seconds(finding.time)}`);
     const facts = element("p");
     box.append(title, facts);
-    finding.facts.forEach((fact) => {
-      const line = element("span", fact.text + " at ", { class: "fact" });
-      line.append(stepLink(fact.step));
-      facts.append(line);
+    finding.facts.forEach((fact, i) => facts.append(`${i ? "; " : ""}${fact.text} at `, stepLink(fact.step)));
+    const also = element("p", undefined, { class: "early" });
+    head.early.forEach((early, i) => {
+      const title = early.facts.map((fact) => fact.text).join("; ");
+      also.append(i ? "; " : "also: ", element("span", early.title, { title }), " at ", stepLink(early.step));
     });
-    head.early.forEach((early) => {
-      const line = element("p", `protocol invariant: ${early.title} at `, { class: "early", title: early.facts.map((fact) => fact.text).join("; ") });
-      line.append(stepLink(early.step));
-      box.append(line);
-    });
-    box.append(...notes);
+    box.append(also, ...notes);
   }
 
   fillStory() {
     const { story, needs, spared } = this.run.head;
     $("why").hidden = !story.length;
-    $("why-title").textContent = this.run.events.size ? "faults and elections" : "what led to the violation";
+    $("why-title").textContent = this.run.events.size ? "faults and elections" : `what led to the ${this.run.head.finding ? "violation" : "failure"}`;
     $("story").replaceChildren(...story.map((line) => {
       const item = element("li", undefined, { "data-moment": line.moment, class: line.broken ? "broken" : undefined });
       item.append(this.link(line.moment), ` ${line.text}`);
@@ -121,10 +118,13 @@ class Panels {
     const links = $("links");
     links.replaceChildren();
     if (step) this.addLinks(links, step);
-    const shown = run.recordsAt(moment);
+    // A step that waits for an fsync has no moment yet. Its records come after those of this step.
+    const isOther = (place) => step > 0 && run.c.step[place] !== step && !EVERYWHERE.has(run.whats[place]);
+    const shown = run.recordsAt(moment).sort((a, b) => isOther(a) - isOther(b));
     const items = shown.slice(0, 60).map((place) => {
       const what = run.whats[place];
       const node = EVERYWHERE.has(what) ? "" : `${nodeName(run.c.node[place])}  `;
+      if (isOther(place)) return element("li", `earlier, at ${seconds(run.c.time[place])}: ${node}${run.words(place)}`, { class: "dim" });
       return element("li", node + run.words(place), { class: what });
     });
     if (shown.length > 60) items.push(element("li", `and ${grouped(shown.length - 60)} more`, { class: "dim" }));

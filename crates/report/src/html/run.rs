@@ -25,7 +25,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Entry, NodeId};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{LogLine, Record, What};
-use whitewater_sim::verdict::{Measured, Outcome};
+use whitewater_sim::verdict::{Measured, Outcome, PROBE_OMITTED, SETTLES_IF_IT_CAN, Verdict};
 
 #[derive(Serialize)]
 struct Head<'a> {
@@ -39,9 +39,11 @@ struct Head<'a> {
     time_ns: u64,
     standing: &'static str,
     unmet: Vec<String>,
-    /// The waivers and known failures that apply.
+    /// The waivers and known failures that apply, and the checks that were skipped.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<String>,
+    /// The heading, if the cluster did not recover.
+    stall: Option<String>,
     finding: Option<FindingJson<'a>>,
     early: Vec<FindingJson<'a>>,
     story: Vec<LineJson<'a>>,
@@ -193,7 +195,8 @@ fn head<'a>(
             Outcome::Violated => "violated",
         },
         unmet: unmet.collect(),
-        notes: notes(subject.scenario.exemptions()),
+        notes: notes(subject.scenario.exemptions()).into_iter().chain(unchecked(verdict)).collect(),
+        stall: verdict.stalled.as_ref().map(|stall| heading(stall.property)),
         finding: first.map(finding_json),
         early: early.map(finding_json).collect(),
         story: told.chain(events.iter().map(|event| event_json(film, event))).collect(),
@@ -214,6 +217,19 @@ fn head<'a>(
     }
 }
 
+/// What a single run has not checked.
+fn unchecked(verdict: &Verdict) -> impl Iterator<Item = String> {
+    let is_skip = |one: &&Measured| [SETTLES_IF_IT_CAN, PROBE_OMITTED].contains(&one.what.as_str());
+    let pooled = verdict
+        .expected
+        .iter()
+        .filter(|one| one.over_seeds && !one.held)
+        .map(|one| format!("`{}`", one.what));
+    let pooled = Some(Vec::from_iter(pooled).join(", ")).filter(|list| !list.is_empty());
+    let pooled = pooled.map(|list| format!("not met in this run, and judged only over many seeds: {list}"));
+    verdict.expected.iter().filter(is_skip).map(Measured::sentence).chain(pooled)
+}
+
 fn finding_json(finding: &Finding) -> FindingJson<'_> {
     FindingJson {
         title: heading(finding.property),
@@ -224,8 +240,11 @@ fn finding_json(finding: &Finding) -> FindingJson<'_> {
 }
 
 fn line_json<'a>(film: &Film, line: &'a Line) -> LineJson<'a> {
-    let Line { at: At { step, node, .. }, text, section, broken } = line;
+    let Line { at: At { step, node, time }, text, section, broken } = line;
     let (moment, node) = cut(film, line).unwrap_or_else(|| (film.end_of(*step, *node), *node));
+    // A fault between two steps has the number of the earlier one, but its own time.
+    let by_time = film.moments().partition_point(|moment| moment.time < *time);
+    let moment = moment.max(by_time.min(film.moments().len().saturating_sub(1)));
     LineJson { moment, step: *step, node: node.0, text, section, broken: *broken, place: None }
 }
 
