@@ -1,4 +1,4 @@
-// Reads and saves scenario files.
+// Reads and saves scenarios: files, and the visitor's draft.
 
 import { MAX_BYTES } from "./link.js";
 
@@ -33,4 +33,27 @@ export function acceptDrops(target, onDrop) {
     event.preventDefault();
     onDrop(file);
   });
+}
+
+const DRAFT = "whitewater-scenario";
+/** @type {string | null} */
+let draft = null;
+
+/** Keeps what the visitor has typed, also across a reload. @param {string} text @returns {void} */
+export function saveDraft(text) {
+  draft = text;
+  try {
+    sessionStorage.setItem(DRAFT, text);
+  } catch {
+    // Storage can be full or switched off.
+  }
+}
+
+/** @returns {string | null} */
+export function loadDraft() {
+  try {
+    return draft ?? sessionStorage.getItem(DRAFT);
+  } catch {
+    return null;
+  }
 }

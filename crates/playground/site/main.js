@@ -1,6 +1,6 @@
 // The playground's controls. Text from scenarios, links and files is only ever assigned as text.
 
-import { acceptDrops, readScenario, save } from "./files.js";
+import { acceptDrops, loadDraft, readScenario, save, saveDraft } from "./files.js";
 import { decode, encode } from "./link.js";
 import { MAX_SEEDS, search } from "./search.js";
 import { Simulator } from "./simulator.js";
@@ -19,7 +19,7 @@ const FIRST_SCENARIO = `{
 }
 `;
 const FIRST_BUG = "forgets-vote";
-const DRAFT = "whitewater-scenario";
+const [OWN, OPENED] = ["your own", "from a file or link"];
 
 /** @template {HTMLElement} T @param {string} id @param {new () => T} type @returns {T} */
 function byId(id, type) {
@@ -45,27 +45,33 @@ let catalog = { scenarios: [], bugs: [] };
  * @type {{setup: Setup, form: Setup, run: Run, moment: number}[]}
  */
 const shown = [];
-let isBusy = false;
+/** The visitor's actions, of which the first is in progress. @type {(() => Promise<void>)[]} */
+const queue = [];
 
-/** Runs one action of the visitor at a time. An error leaves the scenario and the run as they were. @param {() => Promise<void>} action @returns {Promise<void>} */
+/** Runs an action after the earlier ones. It ends a search that is in progress. @param {() => Promise<void>} action @returns {Promise<void>} */
 async function attempt(action) {
-  if (isBusy) return;
-  const focused = document.activeElement;
-  isBusy = controls.disabled = trouble.hidden = true;
+  if (queue[0] === findFailure) simulator.stop("Stopped.");
+  // An action reads the controls when it runs, so one that is already waiting covers this one.
+  if (queue.lastIndexOf(action) > 0 || queue.push(action) > 1) return;
   document.documentElement.dataset.ready = "";
+  for (; queue.length; queue.shift()) await perform(queue[0]);
+  document.documentElement.dataset.ready = "yes";
+}
+
+/** An error leaves the scenario and the run as they were. @param {() => Promise<void>} action @returns {Promise<void>} */
+async function perform(action) {
+  trouble.hidden = true;
   const slow = setTimeout(() => { stop.hidden = false; }, 300);
   try {
     await action();
   } catch (error) {
-    status.textContent = shown.length ? "The previous run is still shown." : "";
+    status.textContent = shown.length ? `The run below is still that of ${shown[shown.length - 1].run.name}.` : "";
     report(error instanceof Error ? error.message : String(error));
   }
   clearTimeout(slow);
-  isBusy = controls.disabled = false;
   stop.hidden = progress.hidden = true;
-  undo.disabled = shown.length < 2;
-  if (focused instanceof HTMLElement && document.activeElement === document.body) focused.focus();
-  document.documentElement.dataset.ready = "yes";
+  controls.disabled = !catalog.scenarios.length;
+  undo.ariaDisabled = String(shown.length < 2);
 }
 
 /** @param {string} message @returns {void} */
@@ -86,24 +92,14 @@ function fillForm(form) {
   noteScenario();
 }
 
-/** Shows which built-in scenario the text is, and keeps the visitor's own for a reload. @returns {void} */
+/** Shows which scenario the text is. @returns {void} */
 function noteScenario() {
-  const builtIn = catalog.scenarios.find((known) => known.text === text.value);
-  scenario.value = builtIn?.name ?? "";
-  try {
-    if (!builtIn) sessionStorage.setItem(DRAFT, text.value);
-  } catch {
-    // Storage can be full or switched off.
-  }
+  scenario.value = builtIn() ?? (text.value === loadDraft() ? OWN : OPENED);
 }
 
-/** @returns {string | null} */
-function draft() {
-  try {
-    return sessionStorage.getItem(DRAFT);
-  } catch {
-    return null;
-  }
+/** The name of the built-in scenario that the editor holds. @returns {string | undefined} */
+function builtIn() {
+  return catalog.scenarios.find((known) => known.text === text.value)?.name;
 }
 
 /** @param {Run} run @returns {Promise<RunPage>} */
@@ -115,23 +111,29 @@ async function draw(run) {
     select.selectedIndex = Math.min(before, run.nodes - 1);
   }
   digest.textContent = run.digest;
+  // After a search, the controls still hold the scenario that was fuzzed.
+  const isOfControls = shown[shown.length - 1].setup.text === text.value;
+  bug.disabled = isOfControls && run.is_capsule;
+  seed.disabled = isOfControls && run.has_fixed_seed;
+  if (bug.disabled) bug.value = "";
+  bug.options[0].text = isOfControls && run.bug && !bug.value ? `${run.bug} (from the scenario)` : "none";
   report(run.warnings);
   return page;
 }
 
-/** @param {Setup} setup @param {Setup} [form] @returns {Promise<{page: RunPage, run: Run}>} */
-async function show(setup, form = setup) {
+/** @param {Setup} setup @param {Setup} [form] @param {boolean} [fills] whether the controls get `form` @returns {Promise<{page: RunPage, run: Run}>} */
+async function show(setup, form = setup, fills = false) {
   status.textContent = "Running…";
   const run = await simulator.ask("run", { setup });
   const previous = shown.at(-1);
   if (previous) previous.moment = viewer.moment;
-  const page = await draw(run);
   shown.push({ setup, form, run, moment: 0 });
   shown.splice(0, shown.length - 30);
+  if (fills) fillForm(form);
+  const page = await draw(run);
   // The address would now lead to another run.
   history.replaceState(null, "", location.pathname);
-  const fixed = run.is_capsule ? "This capsule fixes the seed and the bug. " : run.has_fixed_seed ? "This scenario fixes the seed. " : "";
-  status.textContent = `${fixed}Select a step and change the run, or choose a bug and press “find a failure”.`;
+  status.textContent = `Select a step and change the run${run.has_fixed_seed ? "" : ", or choose a bug and press “find a failure”"}.`;
   return { page, run };
 }
 
@@ -153,6 +155,7 @@ async function change(action) {
 
 /** @returns {Promise<void>} */
 async function goBack() {
+  if (shown.length < 2) return;
   const isTyped = shown.pop()?.form.text !== text.value;
   const { form, run, moment } = shown[shown.length - 1];
   // Text that was typed and never ran is not replaced.
@@ -169,7 +172,7 @@ async function findFailure() {
     chooseScenario(catalog.bugs.find(({ name }) => name === bug.value)?.campaign ?? "");
   }
   const form = readForm();
-  const where = `${scenario.value || "your scenario"}${form.bug ? ` with the bug ${form.bug}` : ""}`;
+  const where = `${builtIn() ?? "your scenario"}${form.bug ? ` with the bug ${form.bug}` : ""}`;
   const failure = await search(simulator, form, (seeds, failed, limit) => {
     Object.assign(progress, { hidden: false, max: limit, value: seeds });
     status.textContent = `Fuzzing ${where}: ${seeds} seeds, ${failed} failed`;
@@ -189,32 +192,35 @@ async function findFailure() {
 
 /** @param {string} name @returns {void} */
 function chooseScenario(name) {
-  text.value = catalog.scenarios.find((known) => known.name === name)?.text ?? draft() ?? text.value;
-  scenario.value = name;
+  text.value = catalog.scenarios.find((known) => known.name === name)?.text ?? loadDraft() ?? text.value;
   seed.value = "";
+  noteScenario();
 }
 
 /** @returns {Promise<void>} */
 async function chooseBug() {
   const planted = catalog.bugs.find(({ name }) => name === bug.value);
-  if (planted && scenario.value) chooseScenario(planted.campaign);
+  // A scripted scenario stays, such as figure 8 with the bug that it is about.
+  const isGeneric = text.value === FIRST_SCENARIO || builtIn()?.startsWith("campaign/");
+  if (planted && isGeneric) chooseScenario(planted.campaign);
   await runForm();
-  if (planted) status.textContent = `${planted.about} Press “find a failure”.`;
+  if (planted) status.textContent = `${planted.about}${seed.disabled ? "" : " Press “find a failure”."}`;
 }
 
 /** The text replaces the visitor's only if it runs. @param {File} file @returns {Promise<void>} */
 async function openFile(file) {
-  await openSetup({ text: await readScenario(file), seed: "", bug: "", edits: [] });
+  await openSetup({ text: await readScenario(file), seed: "", bug: "", edits: [] }).catch((error) => {
+    throw new Error(error.message.replaceAll("--> scenario.json:", () => `--> ${file.name}:`));
+  });
 }
 
 /** @param {Setup} setup @returns {Promise<RunPage>} */
 async function openSetup(setup) {
   const current = shown.at(-1);
   const typed = readForm();
-  const { page } = await show(setup);
+  const { page } = await show(setup, setup, true);
   // Undo brings back what was typed, even if it never ran.
   if (current) current.form = typed;
-  fillForm(setup);
   return page;
 }
 
@@ -245,9 +251,9 @@ function download() {
 async function start() {
   catalog = await simulator.ask("catalog", {});
   catalog.scenarios.unshift({ name: "playground", text: FIRST_SCENARIO });
-  scenario.append(...catalog.scenarios.map(({ name }) => new Option(name)), new Option("your own", ""));
+  scenario.append(...catalog.scenarios.map(({ name }) => new Option(name)), new Option(OWN), Object.assign(new Option(OPENED), { hidden: true }));
   bug.append(...catalog.bugs.map(({ name }) => name).sort().map((name) => new Option(name)));
-  fillForm({ text: draft() ?? FIRST_SCENARIO, seed: "", bug: "", edits: [] });
+  fillForm({ text: loadDraft() ?? FIRST_SCENARIO, seed: "", bug: "", edits: [] });
   if (location.hash.length < 2) return runForm();
   await openLink().catch(async (error) => {
     await runForm().catch(() => undefined);
@@ -263,10 +269,17 @@ function on(id, event, action) {
 node.addEventListener("change", () => {
   if (peer.selectedIndex === node.selectedIndex) peer.selectedIndex = (node.selectedIndex + 1) % node.length;
 });
-text.addEventListener("input", noteScenario);
-on("scenario", "change", () => {
+text.addEventListener("input", () => {
+  saveDraft(text.value);
+  noteScenario();
+});
+addEventListener("keydown", (event) => {
+  const isForRun = ["ArrowLeft", "ArrowRight", "[", "]"].includes(event.key) && !event.altKey && !event.ctrlKey && !event.metaKey;
+  if (isForRun && !document.activeElement?.matches("input, select, textarea")) viewer.press(event);
+});
+scenario.addEventListener("change", () => {
   chooseScenario(scenario.value);
-  return runForm();
+  attempt(runForm);
 });
 on("bug", "change", chooseBug);
 on("seed", "change", runForm);

@@ -22,6 +22,7 @@ interface Run {
   command: "run" | "replay";
   name: string;
   digest: string;
+  bug: string | null;
   nodes: number;
   is_capsule: boolean;
   has_fixed_seed: boolean;

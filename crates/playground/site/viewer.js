@@ -39,6 +39,11 @@ export class Viewer {
     return inner.page;
   }
 
+  /** Passes a key that was pressed outside the frame. @param {KeyboardEvent} event @returns {void} */
+  press({ key, shiftKey }) {
+    this.#container.querySelector("iframe")?.contentDocument?.body?.dispatchEvent(new KeyboardEvent("keydown", { key, shiftKey, bubbles: true }));
+  }
+
   /** @returns {number} */
   get moment() {
     return this.#page?.moment ?? 0;

@@ -43,6 +43,9 @@ impl Edit {
         debugger.obey(&Command::Step(moment));
         let is_over = debugger.cursor() == debugger.recording().last();
         match debugger.obey(&Command::Act(act, lasts)) {
+            Answer::Cannot(_) if !is_over && matches!(self.action, Action::Transfer) => {
+                Err("That has no effect at this step: there is no leader, or fault injection has ended.".to_owned())
+            }
             Answer::Cannot(_) if is_over => Err("The run ends here. Step back, and try again.".to_owned()),
             Answer::Cannot(_) => Err("That has no effect at this step: the node is already in that state, or fault injection has ended.".to_owned()),
             _ => Ok(()),

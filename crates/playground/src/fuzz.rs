@@ -28,11 +28,11 @@ pub(crate) fn fuzz(setup: &Setup, first: u32, count: u32) -> Result<Value, Strin
     Ok(failures.into())
 }
 
-/// Returns the shrunk capsule, or null if the run has no violation to shrink.
+/// Returns the shrunk capsule, or null if only an expectation is unmet, which cannot be shrunk.
 pub(crate) fn shrink(setup: &Setup) -> Result<Value, String> {
     let loaded = setup.load()?;
     let verdict = loaded.try_seed(loaded.batch().new_runner().as_mut(), loaded.seed)?;
-    let Some(property) = verdict.found().next().map(|finding| finding.property) else {
+    let Some(property) = verdict.failures().next().map(|finding| finding.property) else {
         return Ok(Value::Null);
     };
     let (case, exemptions) =

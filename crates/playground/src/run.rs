@@ -47,6 +47,9 @@ pub(crate) fn run(setup: &Setup) -> Result<Value, String> {
         asked,
     };
     let recorded = RecordedRun::new(subject, runner).map_err(|why| why.to_string())?;
+    if !setup.edits.is_empty() && recorded.shown().verdict.unmet_but_stall().next().is_some() {
+        warnings += "\nThe scenario's expectations were written for the run without your changes.";
+    }
     if !recorded.is_reproduced() {
         warnings += "\nThis run differs from the one that the capsule records: the capsule was edited, or is from another version.";
     }
@@ -57,6 +60,7 @@ pub(crate) fn run(setup: &Setup) -> Result<Value, String> {
         "command": command,
         "name": name,
         "digest": format!("{:#018x}", shown.verdict.digest),
+        "bug": shown.verdict.bug,
         "nodes": shown.verdict.nodes,
         "is_capsule": is_capsule,
         "has_fixed_seed": has_fixed_seed,

@@ -3,7 +3,7 @@
 use crate::edit::Edit;
 use serde::Deserialize;
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::seeds::{SeedRange, parse_seed};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::verdict::Verdict;
@@ -50,8 +50,7 @@ impl Loaded {
         let seed = match (scenario.seeds(), seed.trim()) {
             (Seeds::Fixed(own), _) | (Seeds::Free(Some(own)), "") => own,
             (Seeds::Free(None), "") => 1,
-            (Seeds::Free(_), seed) => seed
-                .parse()
+            (Seeds::Free(_), seed) => parse_seed(seed)
                 .map_err(|_| format!("The seed is `{seed}`; enter a whole number, or nothing."))?,
         };
         // A capsule records one exact run, with its own bug.

@@ -163,6 +163,8 @@ fn errors_keep_the_scenario_and_text_stays_text() {
         "{}",
         site.get("trouble")
     );
+    site.drop_file(&scenario.replace("mine", "theirs"));
+    assert!(site.get("text").contains("theirs"));
     site.browser.visit_url(&format!("{}#v1.3.AAAA", site.url));
     assert!(site.get("trouble").contains("link is damaged") && site.get("text") == scenario);
 }
@@ -186,4 +188,30 @@ fn a_trap_gives_a_message_and_the_next_run_works() {
     assert_eq!([site.get("text"), site.get("digest")], [scenario, digest.clone()]);
     site.set("seed", "14");
     assert!(site.get("trouble").is_empty() && site.get("digest") != digest, "{}", site.get("trouble"));
+}
+
+#[test]
+#[ignore = "needs `make playground`"]
+fn the_controls_name_the_planted_bug_and_lose_no_click() {
+    let site = Playground::open(&server::playground());
+    let bug = || site.browser.text("return document.getElementById('bug').selectedOptions[0].text");
+    site.set("scenario", "teaching/reads-locally");
+    assert_eq!(bug(), "reads-locally (from the scenario)");
+    site.set("scenario", "paper/figure-8");
+    site.set("bug", "commits-older-term");
+    assert_eq!([site.get("scenario"), bug()], ["paper/figure-8", "commits-older-term"]);
+    let before = site.viewer("page.moment").as_u64();
+    site.click("#edit");
+    site.browser.press("\u{e012}");
+    assert!(site.viewer("page.moment").as_u64() < before, "the arrow keys do not reach the run");
+
+    site.set("scenario", "campaign/small");
+    site.set("bug", "next-index-stuck");
+    // Leaving the field starts a run, just before the click arrives.
+    site.browser.click("#seed");
+    site.browser.press("7");
+    site.click("#fuzz");
+    assert!(site.get("status").contains("shrunk from"), "{}", site.get("status"));
+    let heading = site.viewer("inner.querySelector('#finding strong').textContent");
+    assert!(heading.as_str().unwrap().starts_with("✗ cluster did not make progress"), "{heading}");
 }
