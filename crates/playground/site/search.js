@@ -2,7 +2,7 @@
 
 export const MAX_SEEDS = 5000;
 const SEEDS_PER_REQUEST = 10;
-/** A lost entry or a second leader says more than a broken invariant, so the search goes on for one. */
+/** A lost entry or a second leader says more than a broken invariant, so the search continues for one. */
 const SEEDS_AFTER_FIRST_FAILURE = 300;
 
 /**

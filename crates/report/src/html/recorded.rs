@@ -89,7 +89,7 @@ fn run(batch: &Batch<'_>, found: Option<&Found>) -> Result<(Verdict, Film), Unsu
     }
 }
 
-/// Runs the plan again and goes on after the violation that ended it, to show its consequences. New findings are
+/// Runs the plan again and continues after the violation that ended it, to show its consequences. New failures are
 /// ignored, and a run that was cut off at the violation gets more time. Returns `None` if the first part differs from
 /// the first recording.
 fn aftermath(batch: &Batch<'_>, verdict: &Verdict, film: &Film) -> Option<Film> {
