@@ -104,6 +104,8 @@ pub(super) struct Link {
     states: BTreeMap<String, StateName>,
     /// The number of nodes in this run.
     nodes: u8,
+    /// Whether [`Link::is_in_step`] is called after the run, so that its start needs no such check.
+    is_checked_at_end: bool,
 }
 
 /// A new run begins on this thread.
@@ -161,28 +163,33 @@ pub(super) fn ask<R: Replica, T>(
 }
 
 /// Takes this thread's link, or starts a process if there is none.
-fn take_link() -> Result<Box<Link>, String> {
+pub(super) fn take_link() -> Result<Box<Link>, String> {
     let start = || Ok(Box::new(Link::greeted(&LAUNCH.get().expect("a program was named").start)?.0));
     LINK.take().map_or_else(start, Ok)
 }
 
-/// Lends this thread's process to `work`, and ends it unless that returns true.
-pub(super) fn lend_process(work: impl FnOnce(&mut dyn Peer) -> bool) -> bool {
-    let link = take_link().ok().and_then(|mut link| work(link.peer.as_mut()).then_some(link));
-    let is_intact = link.is_some();
-    LINK.set(link);
-    is_intact
+/// Makes `link` this thread's link. Returns the one that it replaces.
+pub(super) fn keep_link(link: Box<Link>) -> Option<Box<Link>> {
+    LINK.replace(Some(link))
 }
 
-/// Performs a run over `link`. Returns false if a response could not be used.
-pub(super) fn with_link(link: Link, run: impl FnOnce()) -> bool {
-    LINK.set(Some(Box::new(link)));
+/// Sets this thread's link aside while `work` resumes interleaved runs.
+pub(super) fn without_link<T>(work: impl FnOnce() -> T) -> T {
+    let own = LINK.take();
+    let result = work();
+    LINK.set(own);
+    result
+}
+
+/// Performs a run over `peer`. Returns false if a response could not be used, or belonged to another event.
+pub(super) fn with_peer(peer: Box<dyn Peer>, run: impl FnOnce()) -> bool {
+    LINK.set(Some(Box::new(Link { is_checked_at_end: true, ..Link::new(peer) })));
     run();
-    LINK.take().is_some()
+    LINK.take().is_some_and(|mut link| link.is_in_step())
 }
 
 impl Link {
-    pub(super) fn new(peer: Box<dyn Peer>) -> Self {
+    fn new(peer: Box<dyn Peer>) -> Self {
         Self {
             peer,
             line: Vec::new(),
@@ -190,6 +197,7 @@ impl Link {
             events: None,
             states: BTreeMap::new(),
             nodes: 0,
+            is_checked_at_end: false,
         }
     }
 
@@ -206,6 +214,15 @@ impl Link {
             *text = single_line(text);
         }
         Ok((link, hello))
+    }
+
+    pub(super) fn peer(&mut self) -> &mut dyn Peer {
+        self.peer.as_mut()
+    }
+
+    /// Returns true if every response so far belonged to its event. Only the response to `hello` has a name.
+    fn is_in_step(&mut self) -> bool {
+        self.told(&Line::Hello { protocol: PROTOCOL }).is_ok() && understood::<Hello>(&self.answer).is_ok()
     }
 
     /// Opens the program's own debugger if it has one, and otherwise waits for one to attach.
@@ -226,9 +243,12 @@ impl Link {
         self.peer.ask(&self.line, &mut self.answer)
     }
 
-    /// A new run begins. Only the answer to `hello` has a name, so it shows whether answers and events are in step.
+    /// Tells the process that a new run begins, and checks that its responses are in step.
     fn begins(&mut self) -> Result<(), String> {
         self.told(&Line::Run {})?;
+        if self.is_checked_at_end {
+            return Ok(());
+        }
         let answer = self.answer.clone();
         self.told(&Line::Hello { protocol: PROTOCOL })?;
         match understood::<Hello>(&self.answer) {

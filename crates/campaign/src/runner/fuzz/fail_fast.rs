@@ -31,18 +31,18 @@ impl<T> FailFast<T> {
         Self { state: Mutex::new(state), advanced: Condvar::new() }
     }
 
-    /// Takes the next runs with `take`, and returns them with the first of their consecutive tickets. Blocks while
-    /// the window is full.
-    pub(super) fn start<R>(&self, take: impl FnOnce() -> Vec<R>) -> Option<(u64, Vec<R>)> {
-        let is_full = |state: &mut State<T>| !state.closed && state.started - state.recorded >= WINDOW;
-        let mut state =
-            self.advanced.wait_while(locked(&self.state), is_full).unwrap_or_else(PoisonError::into_inner);
-        if state.closed {
+    /// Takes the next run with `take`, and returns it with its ticket. If the window is full, this blocks or
+    /// returns `None`: a thread that holds tickets must not wait for their runs.
+    pub(super) fn start<R>(&self, may_block: bool, take: impl FnOnce() -> Option<R>) -> Option<(u64, R)> {
+        let is_full = |state: &State<T>| !state.closed && state.started - state.recorded >= WINDOW;
+        let waited = self.advanced.wait_while(locked(&self.state), |state| may_block && is_full(state));
+        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
+        if state.closed || is_full(&state) {
             return None;
         }
-        let (ticket, runs) = (state.started, take());
-        state.started += runs.len() as u64;
-        Some((ticket, runs))
+        let run = (state.started, take()?);
+        state.started += 1;
+        Some(run)
     }
 
     /// Adds a finished run, and passes each run whose turn has come to `record`, which returns whether it failed.
@@ -73,8 +73,8 @@ mod tests {
     fn runs_are_recorded_in_order_up_to_the_first_failure() {
         for order in [[0, 1, 2, 3, 4], [4, 3, 2, 1, 0], [3, 0, 2, 4, 1]] {
             let (buffer, mut recorded) = (FailFast::new(false), Vec::new());
-            for (ticket, count) in [(0, 1), (1, 3), (4, 1)] {
-                assert_eq!(buffer.start(|| vec![(); count]), Some((ticket, vec![(); count])));
+            for ticket in 0..5 {
+                assert_eq!(buffer.start(true, || Some(())), Some((ticket, ())));
             }
             for ticket in order {
                 buffer.finish(ticket, ticket, |run| {
@@ -82,7 +82,16 @@ mod tests {
                     run == 2 || run == 3
                 });
             }
-            assert_eq!((recorded, buffer.start(|| vec![()])), (vec![0, 1, 2], None));
+            assert_eq!((recorded, buffer.start(true, || Some(()))), (vec![0, 1, 2], None));
         }
+    }
+
+    #[test]
+    fn a_thread_with_tickets_does_not_block_on_a_full_window() {
+        let buffer = FailFast::new(false);
+        let start = || buffer.start(false, || Some(()));
+        assert_eq!(std::iter::from_fn(start).count() as u64, WINDOW);
+        buffer.finish(0, (), |()| false);
+        assert_eq!((start(), start()), (Some((WINDOW, ())), None));
     }
 }

@@ -10,7 +10,6 @@
 //! | stopping at the first failure | `fail_fast` |
 
 mod fail_fast;
-mod interleaved;
 mod shared;
 mod thread;
 

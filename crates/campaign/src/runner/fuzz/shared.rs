@@ -30,6 +30,13 @@ pub(super) struct Finished {
     pub(super) causes: Vec<Cause>,
 }
 
+impl Finished {
+    /// `None` if the system refused the run.
+    pub(super) fn digest(&self) -> Option<u64> {
+        self.result.as_ref().ok().map(|(verdict, _)| verdict.digest)
+    }
+}
+
 /// The state that all threads share.
 pub(super) struct Shared {
     pub(super) jobs: Vec<Job>,

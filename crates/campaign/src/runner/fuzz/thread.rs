@@ -6,15 +6,15 @@ use crate::failures::group::{Group, Place};
 use crate::jobs::batch::Batch;
 use crate::runner::determinism::Difference;
 use crate::runner::fuzz::Job;
-use crate::runner::fuzz::interleaved::Interleaved;
 use crate::runner::fuzz::shared::{Finished, Shared, ThreadState};
+use crate::runner::interleaved::Interleaved;
 use crate::runner::worker::{Worker, locked};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use whitewater_sim::chance::mix;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
-use whitewater_sim::run::Settings;
+use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
@@ -28,14 +28,33 @@ const SAMPLE: u64 = 0x7361_6d70_6c65;
 pub(super) fn work(number: usize, shared: &Shared) {
     let state = &shared.threads[number];
     let worker = Worker::new(shared.how.settings, Arc::clone(&state.pulse), &shared.stopped);
-    let interleaved = Interleaved::new(shared.jobs.iter().map(Job::batch));
+    let interleaved = interleaved(shared);
     let mut thread = Thread { number, shared, state, worker, interleaved, begun: 0 };
     // These count as done, so they are not interrupted when the campaign is stopped.
     let known = || locked(&shared.known).pop();
     while let Some((job, group)) = known() {
         thread.catch_again(job, group);
     }
-    while thread.run_next_seeds() {}
+    while thread.run_next_seed().is_some() {}
+}
+
+/// Interleaves runs if all jobs use the same system, and it supports that. A thread takes no more than its share of
+/// the seeds at once, so that a short campaign uses all threads.
+fn interleaved(shared: &Shared) -> Interleaved<Turn, Finished> {
+    let mut all = shared.jobs.iter().map(|job| (job.runner)().interleaver());
+    let first = all.next().flatten();
+    let first = first.filter(|first| all.all(|it| it.is_some_and(|other| std::ptr::addr_eq(other, *first))));
+    let share = locked(&shared.turns).total().div_ceil(shared.threads.len() as u128);
+    Interleaved::new(first, usize::try_from(share).unwrap_or(usize::MAX))
+}
+
+/// A run that a thread has taken.
+#[derive(Clone, Copy)]
+struct Turn {
+    /// Its position among all runs, if the campaign stops at its first failure.
+    ticket: u64,
+    job: usize,
+    seed: u64,
 }
 
 struct Thread<'a> {
@@ -43,73 +62,89 @@ struct Thread<'a> {
     shared: &'a Shared,
     state: &'a ThreadState,
     worker: Worker<'a>,
-    interleaved: Interleaved,
+    interleaved: Interleaved<Turn, Finished>,
     /// How many runs it has started.
     begun: u64,
 }
 
 impl Thread<'_> {
-    /// Takes seeds, runs them and records them. Returns false if there were none, or they were abandoned.
-    fn run_next_seeds(&mut self) -> bool {
-        let (shared, size) = (self.shared, self.interleaved.next_size());
-        let take = || {
-            let mut turns = locked(&shared.turns);
-            Vec::from_iter(std::iter::from_fn(|| turns.take()).take(size))
-        };
-        let taken = self.worker.next(|| match &shared.fail_fast {
-            None => Some((0, take())),
-            Some(buffer) => buffer.start(take),
-        });
-        let Some((first_ticket, seeds)) = taken.filter(|(_, seeds)| !seeds.is_empty()) else { return false };
-        let mut ready = self
-            .watched(seeds[0].0, seeds[0].1, |thread| {
-                let runs = seeds.iter().map(|&(job, seed)| (job, shared.jobs[job].batch(), seed));
-                thread.interleaved.run(runs, &thread.worker, shared.how.settings)
-            })
-            .into_iter();
-        for (ticket, (job, seed)) in (first_ticket..).zip(seeds) {
-            let Some(run) = self.complete(job, seed, ready.next()) else { return false };
-            match &shared.fail_fast {
-                None => _ = self.record(run),
-                Some(buffer) => buffer.finish(ticket, run, |run| {
-                    let failed = self.record(run);
-                    if failed {
-                        shared.abandon_runs();
-                    }
-                    failed
-                }),
-            }
+    /// Completes a run and records it. Returns `None` if there was none, or it was abandoned.
+    fn run_next_seed(&mut self) -> Option<()> {
+        while self.interleaved.has_room()
+            && let Some(turn) = self.take()
+        {
+            self.start(turn);
         }
-        true
+        let (turn, interleaved) = match self.interleaved.any().copied() {
+            Some(Turn { job, seed, .. }) => self.watched(job, seed, |thread| thread.interleaved.wait())?,
+            None => (self.take()?, None),
+        };
+        let (shared, run) = (self.shared, self.complete(turn, interleaved)?);
+        match &shared.fail_fast {
+            None => _ = self.record(run),
+            Some(buffer) => buffer.finish(turn.ticket, run, |run| {
+                let failed = self.record(run);
+                if failed {
+                    shared.abandon_runs();
+                }
+                failed
+            }),
+        }
+        Some(())
+    }
+
+    fn take(&self) -> Option<Turn> {
+        let take = || locked(&self.shared.turns).take();
+        let (ticket, (job, seed)) = self.worker.next(|| match &self.shared.fail_fast {
+            None => Some((0, take()?)),
+            Some(buffer) => buffer.start(self.interleaved.any().is_none(), take),
+        })?;
+        Some(Turn { ticket, job, seed })
+    }
+
+    /// Starts an interleaved run.
+    fn start(&mut self, turn: Turn) {
+        let (Turn { job, seed, .. }, settings) = (turn, self.shared.how.settings);
+        let batch = self.shared.jobs[job].batch();
+        let (plan, exemptions) = (batch.plan(seed), batch.scenario.exemptions().clone());
+        let run = move |runner: &mut dyn Runner| {
+            runner.exempt(&exemptions);
+            let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
+            Finished { job, seed, result, orders: runner.orders(), causes: runner.causes() }
+        };
+        self.interleaved.start(turn, || self.worker.new_runner(&batch), run);
     }
 
     /// Returns the `interleaved` run of a seed, or runs it alone. Returns `None` if the run was abandoned.
-    fn complete(&mut self, job: usize, seed: u64, interleaved: Option<Finished>) -> Option<Finished> {
+    fn complete(&mut self, Turn { job, seed, .. }: Turn, interleaved: Option<Finished>) -> Option<Finished> {
         if self.worker.is_left() {
             return None;
         }
-        if interleaved.is_some() && !is_repeated(&self.shared.jobs[job].batch(), seed) {
+        let is_repeated = is_repeated(&self.shared.jobs[job].batch(), seed);
+        if !is_repeated && interleaved.is_some() {
             return interleaved;
         }
-        let mut alone = self.run(job, seed)?;
-        // Runs that affect each other show up as nondeterminism.
-        if let (Some(Finished { result: Ok((first, _)), .. }), Ok((second, difference))) =
-            (&interleaved, &mut alone.result)
-            && first.digest != second.digest
-        {
-            difference.get_or_insert(Difference { seed, step: None, digests: (first.digest, second.digest) });
+        let Some(first) = interleaved.as_ref().and_then(Finished::digest) else {
+            return self.run(job, seed, is_repeated);
+        };
+        let alone = self.run(job, seed, false)?;
+        let Some(second) = alone.digest().filter(|second| *second != first) else { return Some(alone) };
+        // Runs that affect each other show up as nondeterminism. Two runs alone may show the step, too.
+        let mut twice = self.run(job, seed, true)?;
+        if let Ok((_, difference)) = &mut twice.result {
+            difference.get_or_insert(Difference { seed, step: None, digests: (first, second) });
         }
-        Some(alone)
+        Some(twice)
     }
 
-    /// Runs a seed. Returns `None` if the run was abandoned.
-    fn run(&mut self, job: usize, seed: u64) -> Option<Finished> {
+    /// Runs a seed alone. Returns `None` if the run was abandoned.
+    fn run(&mut self, job: usize, seed: u64, twice: bool) -> Option<Finished> {
         let shared = self.shared;
         let batch = shared.jobs[job].batch();
         self.begun += 1;
         let result = self.watched(job, seed, |thread| {
             shared.records.begins(thread.number, &shared.jobs[job], seed);
-            thread.worker.run(&batch, seed, is_repeated(&batch, seed))
+            thread.worker.run(&batch, seed, twice)
         });
         let orders = std::mem::take(&mut self.worker.orders);
         let causes = std::mem::take(&mut self.worker.causes);
