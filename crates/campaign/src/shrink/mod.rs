@@ -112,7 +112,7 @@ pub fn shrink_with(
     abort: &AtomicBool,
     keep: &mut dyn FnMut(&Plan),
 ) -> Option<Shrunk> {
-    let mut pool = Pool::new(case.runner, exemptions, how.threads, abort);
+    let mut pool = Pool::new(case, exemptions, how.threads, abort);
     let first =
         pool.run(&case.plan, &Settings { story: true, keep: Keep::All, ..Goal::all_of(case.property) })?;
     let finding = first.found_of(case.property)?;

@@ -1,10 +1,12 @@
 //! Tries candidates on all threads and returns the first one, in their order, that meets the conditions.
 //!
-//! Each thread keeps its runner and reuses the memory of its last run. The result does not depend on the number of
+//! Each thread keeps its runners and reuses the memory of their last runs. The result does not depend on the number of
 //! threads: every candidate before the returned one has been tried and has failed the conditions, and only these runs
 //! count towards the budget.
 
 use crate::jobs::batch::MakeRunner;
+use crate::runner::interleaved::Interleaved;
+use crate::shrink::Case;
 use crate::shrink::candidate::{Goal, Observation, Sighting, cost, cost_without_steps};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -13,6 +15,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use whitewater_check::exemptions::Exemptions;
+use whitewater_check::property::Property;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::run::Runner;
 
@@ -91,18 +94,56 @@ struct Batch {
 }
 
 impl Batch {
-    fn work(&self, runner: &mut dyn Runner) {
+    /// The position of the next candidate that has to be run and can still be the first to win.
+    fn take(&self) -> Option<usize> {
+        let places = std::iter::repeat_with(|| self.next.fetch_add(1, Ordering::Relaxed));
+        let is_open =
+            |place: &usize| *place < self.attempts.len() && *place <= self.first.load(Ordering::Relaxed);
+        places.take_while(is_open).find(|place| self.attempts[*place].1)
+    }
+
+    fn look(&self, place: usize, runner: &mut dyn Runner) -> Observation {
+        let (attempt, _) = &self.attempts[place];
+        self.goal.look(runner, &attempt.plan, attempt.max_events)
+    }
+
+    fn record(&self, place: usize, look: Observation) {
+        if look.seen.is_some_and(|seen| self.attempts[place].0.is_won_by(seen)) {
+            self.first.fetch_min(place, Ordering::Relaxed);
+        }
+        self.looks.lock().unwrap_or_else(PoisonError::into_inner)[place] = Some(look);
+    }
+}
+
+/// What one thread runs candidates on.
+struct Worker {
+    make: MakeRunner,
+    exemptions: Exemptions,
+    runner: Box<dyn Runner>,
+    interleaved: Interleaved<usize, Observation>,
+}
+
+impl Worker {
+    fn new(make: MakeRunner, exemptions: Exemptions, interleaves: bool) -> Self {
+        let runner = new_runner(make, &exemptions);
+        let interleaved = Interleaved::new(runner.interleaver().filter(|_| interleaves), usize::MAX);
+        Self { make, exemptions, runner, interleaved }
+    }
+
+    fn work(&mut self, batch: &Arc<Batch>) {
         loop {
-            let place = self.next.fetch_add(1, Ordering::Relaxed);
-            if place >= self.attempts.len() || place > self.first.load(Ordering::Relaxed) {
+            while batch.attempts.len() > 1
+                && self.interleaved.has_room()
+                && let Some(place) = batch.take()
+            {
+                let batch = Arc::clone(batch);
+                let run = move |runner: &mut dyn Runner| batch.look(place, runner);
+                self.interleaved.start(place, || new_runner(self.make, &self.exemptions), run);
+            }
+            let Some((place, look)) = self.interleaved.wait().or_else(|| Some((batch.take()?, None))) else {
                 return;
-            }
-            let (attempt, true) = &self.attempts[place] else { continue };
-            let look = self.goal.look(runner, &attempt.plan, attempt.max_events);
-            if look.seen.is_some_and(|seen| attempt.is_won_by(seen)) {
-                self.first.fetch_min(place, Ordering::Relaxed);
-            }
-            self.looks.lock().unwrap_or_else(PoisonError::into_inner)[place] = Some(look);
+            };
+            batch.record(place, look.unwrap_or_else(|| batch.look(place, self.runner.as_mut())));
         }
     }
 }
@@ -116,7 +157,7 @@ struct Helper {
 
 /// The threads that try candidates.
 pub(super) struct Pool<'a> {
-    runner: Box<dyn Runner>,
+    worker: Worker,
     helpers: Vec<Helper>,
     /// Raised when no more candidates are to be tried.
     abort: &'a AtomicBool,
@@ -127,14 +168,17 @@ pub(super) struct Pool<'a> {
 
 impl<'a> Pool<'a> {
     /// A pool of `threads` threads, including the calling thread.
-    pub(super) fn new(
-        make: MakeRunner,
-        exemptions: &Exemptions,
-        threads: usize,
-        abort: &'a AtomicBool,
-    ) -> Self {
-        let helpers = (1..threads.max(1)).map(|_| helper(make, exemptions.clone())).collect();
-        Self { runner: new_runner(make, exemptions), helpers, abort, losses: Losses::default(), spent: 0 }
+    pub(super) fn new(case: &Case, exemptions: &Exemptions, threads: usize, abort: &'a AtomicBool) -> Self {
+        // A process that exits or hangs takes its other runs with it.
+        let (make, interleaves) = (case.runner, case.property != Property::Panicked);
+        let helpers = (1..threads.max(1)).map(|_| helper(make, exemptions.clone(), interleaves)).collect();
+        Self {
+            worker: Worker::new(make, exemptions.clone(), interleaves),
+            helpers,
+            abort,
+            losses: Losses::default(),
+            spent: 0,
+        }
     }
 
     /// Returns true if the budget is spent or the work was aborted.
@@ -144,7 +188,7 @@ impl<'a> Pool<'a> {
 
     /// The runner of the calling thread.
     pub(super) fn runner(&mut self) -> &mut dyn Runner {
-        self.runner.as_mut()
+        self.worker.runner.as_mut()
     }
 
     /// Returns the first candidate that shows the failure below its bound. Returns `None` if there is none, or the
@@ -160,7 +204,7 @@ impl<'a> Pool<'a> {
         let (mut before, mut size) = (0, 1);
         while !self.is_over(budget) {
             // Most passes succeed at once or not for a long time, so the first candidates are tried alone.
-            let count = if self.helpers.is_empty() { 1 } else { size };
+            let count = if self.helpers.is_empty() && !self.worker.interleaved.has_room() { 1 } else { size };
             let batch: Vec<Attempt> = attempts.by_ref().take(count).collect();
             if batch.is_empty() {
                 return None;
@@ -188,7 +232,7 @@ impl<'a> Pool<'a> {
         for helper in helpers {
             helper.jobs.send(Arc::clone(&batch)).expect("a helper waits for jobs as long as the pool lives");
         }
-        batch.work(self.runner.as_mut());
+        self.worker.work(&batch);
         for helper in helpers {
             helper.done.recv().expect("a helper panics only over a mistake of this program");
         }
@@ -230,13 +274,13 @@ pub(super) fn new_runner(make: MakeRunner, exemptions: &Exemptions) -> Box<dyn R
     runner
 }
 
-fn helper(make: MakeRunner, exemptions: Exemptions) -> Helper {
+fn helper(make: MakeRunner, exemptions: Exemptions, interleaves: bool) -> Helper {
     let (jobs, inbox) = channel::<Arc<Batch>>();
     let (tell, done) = channel();
     let thread = thread::spawn(move || {
-        let mut runner = new_runner(make, &exemptions);
+        let mut worker = Worker::new(make, exemptions, interleaves);
         for batch in inbox {
-            batch.work(runner.as_mut());
+            worker.work(&batch);
             drop(batch);
             if tell.send(()).is_err() {
                 return;
