@@ -2,12 +2,14 @@
 
     python3 test_slots.py PATH_OF_WHITEWATER
 
-The program is this file. It declares `slots`, and passes the events of each slot to a `raft.py` of its own.
+The first program is this file. It declares `slots`, and passes the events of each slot to a `raft.py` of its own.
+The others are edited copies of `raft.py`, whose client interleaves runs itself.
 """
 
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -15,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
+NONDETERMINISTIC = 6
 
 
 def play(mode: str) -> None:
@@ -29,6 +32,8 @@ def play(mode: str) -> None:
                 return
             if mode == "chatters":
                 print("{}")
+        if slot == 1 and name == "hello" and mode == "chatters after its last event":
+            print("{}")
         if mode == "mixes":
             slot = 0
         if slot not in children:
@@ -38,8 +43,8 @@ def play(mode: str) -> None:
         assert child.stdin and child.stdout
         print(json.dumps(event), file=child.stdin, flush=True)
         response = json.loads(child.stdout.readline())
-        if name == "hello" and mode != "alone":
-            response["slots"] = 3
+        if name == "hello":
+            response["slots"] = 0 if mode == "alone" else 3
         print(json.dumps(response), flush=not more)
 
 
@@ -53,10 +58,48 @@ def fuzz(whitewater: Path, mode: str) -> tuple[bool, bool, Any]:
         return Path(folder, "interleaved").exists(), "during interleaved runs" in done.stderr, json.loads(done.stdout)
 
 
+def fuzz_edited(whitewater: Path, edits: dict[str, str], *arguments: str) -> tuple[Any, list[str]]:
+    """Returns the report and the capsules of a campaign on a copy of `raft.py`."""
+    source = (HERE / "raft.py").read_text(encoding="utf-8")
+    for old, new in edits.items():
+        assert old in source, old
+        source = source.replace(old, new)
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "raft.py").write_text(source, encoding="utf-8")
+        shutil.copy(HERE / "whitewater.py", folder)
+        command = [str(whitewater), "fuzz", "--format", "json", "-q", "--program", f'"{sys.executable}" raft.py']
+        done = subprocess.run([*command, *arguments], cwd=folder, capture_output=True, text=True, check=False)
+        assert "during interleaved runs" not in done.stderr, done.stderr
+        report = json.loads(done.stdout)
+        del report["env"]
+        return report, [path.read_text(encoding="utf-8") for path in sorted(Path(folder).glob("reports/failures/*"))]
+
+
+def check_client(whitewater: Path) -> None:
+    alone = {"interleave_runs=True": "interleave_runs=False"}
+    snapshots = ["campaign/small", "--seeds", "40", "--set", 'system={"program":{"snapshot_every":3}}']
+    interleaved = fuzz_edited(whitewater, {}, *snapshots, "-j1")
+    assert interleaved[0]["exit"] == 0 and interleaved == fuzz_edited(whitewater, alone, *snapshots, "-j2")
+    print("ok   the client keeps the nodes and snapshots of each slot apart")
+
+    bug = {" and is_up_to_date": ""}
+    for options in (["--no-shrink", "--fail-fast"], []):
+        interleaved = fuzz_edited(whitewater, bug, "campaign/small", "--seeds", "16", *options, "-j1")
+        assert interleaved[0]["exit"] == 1 and interleaved[1], interleaved
+        assert interleaved == fuzz_edited(whitewater, bug | alone, "campaign/small", "--seeds", "16", *options, "-j2")
+    print("ok   interleaving changes neither the first failure nor the shrunk one")
+
+    shared = {"import Any": "import Any\nimport random", "(self.heartbeat)": "(self.heartbeat - random.randrange(999))"}
+    assert fuzz_edited(whitewater, shared | alone, "campaign/small", "--seeds", "4", "-j1")[0]["exit"] == 0
+    assert fuzz_edited(whitewater, shared, "campaign/small", "--seeds", "4", "-j1")[0]["exit"] == NONDETERMINISTIC
+    print("ok   state that slots share is reported as nondeterminism")
+
+
 def main(whitewater: Path) -> None:
+    check_client(whitewater)
     _, _, alone = fuzz(whitewater, "alone")
     assert alone["exit"] == 0, alone["result"]
-    for mode in ("interleaves", "exits", "chatters"):
+    for mode in ("interleaves", "exits", "chatters", "chatters after its last event"):
         was_interleaved, warned, report = fuzz(whitewater, mode)
         assert warned == (mode != "interleaves"), mode
         assert was_interleaved and report["exit"] == 0, (mode, report["result"])
