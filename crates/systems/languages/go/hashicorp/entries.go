@@ -43,6 +43,25 @@ func toConfiguration(members ww.Members) (configuration raft.Configuration) {
 	return configuration
 }
 
+// encoded caches encodeConfiguration for all runs. The library reads the first entry at every start.
+var encoded []encodedConfiguration
+
+type encodedConfiguration struct {
+	members ww.Members
+	data    []byte
+}
+
+func encodeConfiguration(members ww.Members) []byte {
+	for _, known := range encoded {
+		if slices.Equal(known.members.Voters, members.Voters) && slices.Equal(known.members.Learners, members.Learners) {
+			return slices.Clone(known.data)
+		}
+	}
+	data := raft.EncodeConfiguration(toConfiguration(members))
+	encoded = append(encoded[:min(len(encoded), 15)], encodedConfiguration{members, slices.Clone(data)})
+	return data
+}
+
 func toEntry(log *raft.Log) ww.Entry {
 	entry := ww.Entry{Term: log.Term}
 	if log.Type == raft.LogCommand {
@@ -60,7 +79,7 @@ func toLog(stored ww.IndexedEntry, start ww.Start) raft.Log {
 		entry.Members = &members
 	}
 	if entry.Members != nil {
-		log.Type, log.Data = raft.LogConfiguration, raft.EncodeConfiguration(toConfiguration(*entry.Members))
+		log.Type, log.Data = raft.LogConfiguration, encodeConfiguration(*entry.Members)
 	} else if entry.Command != "" {
 		log.Type, log.Data = raft.LogCommand, []byte(entry.Command)
 	}

@@ -44,10 +44,12 @@ type server struct {
 	config  *raft.Config
 	fsm     *fsm
 	private privateFields
+	// reportsMembers is true if the scenario changes the configuration.
+	reportsMembers bool
 }
 
 func boot(p *goroutines.Process) *server {
-	s := &server{config: configure(p), fsm: &fsm{do: p.Do, isBooting: true}}
+	s := &server{config: configure(p), fsm: &fsm{do: p.Do, isBooting: true}, reportsMembers: p.Option("members", 0) > 0}
 	s.transport = newTransport(p, s.config.HeartbeatTimeout)
 	store := openStore(p)
 	var err error
@@ -89,7 +91,7 @@ func (s *server) State() ww.State {
 	case raft.Leader:
 		state.Role = ww.Leader
 	}
-	if s.process.Option("members", 0) > 0 {
+	if s.reportsMembers {
 		state.Members = toMembers(*s.private.latest)
 	}
 	return state

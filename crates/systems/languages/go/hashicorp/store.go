@@ -30,6 +30,8 @@ type store struct {
 	written, durable contents
 	// retained is what was last passed to Retain.
 	retained []ww.IndexedEntry
+	// shown is a buffer for the log that write passes on.
+	shown []ww.Entry
 	// isBooting is true during NewRaft.
 	isBooting bool
 }
@@ -111,16 +113,19 @@ func (s *store) write(c contents, values ...goroutines.Value) {
 	}
 	next := max(disk.Snapshot.LastIndex, bootstrapIndex) + 1
 	first := c.position(next)
-	disk.Log = make([]ww.Entry, 0, len(c.log)-first)
+	disk.Log = s.shown[:0]
 	for _, stored := range c.log[first:] {
 		if stored.Index != next+uint64(len(disk.Log)) {
 			break
 		}
 		disk.Log = append(disk.Log, stored.Entry)
 	}
-	if outside := slices.Concat(c.log[:first], c.log[first+len(disk.Log):]); !slices.Equal(outside, s.retained) {
-		s.retained = outside
-		s.process.Do.Retain(outside)
+	s.shown = disk.Log
+	if below, beyond := c.log[:first], c.log[first+len(disk.Log):]; len(beyond) > 0 || !slices.Equal(below, s.retained) {
+		if outside := slices.Concat(below, beyond); !slices.Equal(outside, s.retained) {
+			s.retained = outside
+			s.process.Do.Retain(outside)
+		}
 	}
 	s.process.Write(disk, values...)
 }

@@ -27,6 +27,8 @@ type Process struct {
 	panicText string
 	// deferred handles the messages that wait for the next step.
 	deferred []func()
+	// spareTimers are stopped, for Call.Wait to reuse.
+	spareTimers []*time.Timer
 	// The clock starts at offset and runs at rate/normalRate. wakeAt is the time on it for which wakeTimer is set.
 	offset, rate, wakeAt time.Duration
 	storage

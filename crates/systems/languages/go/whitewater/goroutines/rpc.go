@@ -43,12 +43,20 @@ func (c *Call) Done() <-chan struct{} { return c.done }
 
 // Wait returns the reply, or nil after the timeout.
 func (c *Call) Wait(timeout time.Duration) any {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
+	p := c.caller
+	var timer *time.Timer
+	if last := len(p.spareTimers) - 1; last >= 0 {
+		timer, p.spareTimers = p.spareTimers[last], p.spareTimers[:last]
+		timer.Reset(timeout)
+	} else {
+		timer = time.NewTimer(timeout)
+	}
 	select {
 	case <-c.done:
 	case <-timer.C:
 	}
+	timer.Stop()
+	p.spareTimers = append(p.spareTimers, timer)
 	return c.reply
 }
 

@@ -59,6 +59,9 @@ var commonPatches = []patch{
 	// The monitor thread would otherwise take the processor away during nearly every read of an event.
 	{"runtime/proc.go", "func sysmon(", "usleep(delay)", "usleep(10_000)"},
 
+	// Each step touches other goroutines than the last, so small pages would cause many TLB misses.
+	{"runtime/mem.go", "func sysMap(", "sysMapOS(v, n, vmaName)", "sysMapOS(v, n, vmaName); sysHugePageOS(v, n)"},
+
 	// The order of simultaneous timers, and the clock that detects a starving mutex.
 	{"runtime/time.go", "", "t.rand = cheaprand()", ""},
 	{"runtime/time.go", "func (t *timer) modify(", "", "if t.isFake { t.rand = uint32(simRand()) }"},
