@@ -13,6 +13,7 @@ pub const CLIENT: &[(&str, &str)] = embed! { "":
     "whitewater/effects.go",
     "whitewater/node.go",
     "whitewater/read.go",
+    "whitewater/rpc.go",
     "whitewater/run.go",
     "whitewater/storage.go",
     "whitewater/write.go",

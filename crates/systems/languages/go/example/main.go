@@ -3,7 +3,6 @@
 package main
 
 import (
-	"encoding/json"
 	"sort"
 	"time"
 
@@ -39,18 +38,7 @@ type node struct {
 }
 
 // message represents all four Raft message types, distinguished by Kind.
-type message struct {
-	Kind whitewater.Kind `json:"kind"`
-	Term uint64          `json:"term"`
-	// PrevIndex and PrevTerm identify the candidate's last entry, or the entry before Entries.
-	PrevIndex   uint64             `json:"prev_index,omitempty"`
-	PrevTerm    uint64             `json:"prev_term,omitempty"`
-	Entries     []whitewater.Entry `json:"entries,omitempty"`
-	CommitIndex uint64             `json:"commit_index,omitempty"`
-	Granted     bool               `json:"granted,omitempty"`
-	// MatchIndex is the highest matching index or, on a rejection, the highest that may match.
-	MatchIndex uint64 `json:"match_index,omitempty"`
-}
+type message = whitewater.RPC
 
 func start(start whitewater.Start, do *whitewater.Effects) whitewater.Node {
 	do.SetElectionTimer()
@@ -89,10 +77,7 @@ func (n *node) Request(command string, _ bool, do *whitewater.Effects) {
 }
 
 func (n *node) Message(from int, body []byte, do *whitewater.Effects) {
-	var m message
-	if err := json.Unmarshal(body, &m); err != nil {
-		panic(err)
-	}
+	m := whitewater.ParseRPC(body)
 	if m.Term > n.currentTerm {
 		n.follow(m.Term, do)
 	}
@@ -284,21 +269,7 @@ func (n *node) broadcast(content func(peer int) message, do *whitewater.Effects)
 func (n *node) send(to int, m message, do *whitewater.Effects) {
 	n.sync(do)
 	m.Term = n.currentTerm
-	body, err := json.Marshal(m)
-	if err != nil {
-		panic(err)
-	}
-	do.Send(whitewater.Message{
-		To:           to,
-		Kind:         m.Kind,
-		Term:         m.Term,
-		Granted:      m.Granted,
-		Acknowledged: m.MatchIndex,
-		PrevLogIndex: m.PrevIndex,
-		Entries:      len(m.Entries),
-		CommitIndex:  m.CommitIndex,
-		Body:         body,
-	})
+	do.SendRPC(to, m)
 }
 
 func min(a, b uint64) uint64 {

@@ -12,6 +12,8 @@ type Effects struct {
 	// list has the effects of this step in JSON, and log the value of ShowLog.
 	list line
 	log  line
+	// body is a scratch buffer for SendRPC.
+	body line
 	// run is the run that this step belongs to, and slot its position among the interleaved runs.
 	run  *run
 	slot int

@@ -3,7 +3,6 @@ package whitewater
 import (
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -180,19 +179,18 @@ func (r *reader) members() (members Members) {
 
 // next skips separators and returns the next byte without consuming it.
 func (r *reader) next() byte {
-	for ; r.at < len(r.line); r.at++ {
-		switch c := r.line[r.at]; c {
-		case ' ', '\t', '\r', '\n', ',', ':':
-		default:
+	for line, at := r.line, r.at; at < len(line); at++ {
+		if c := line[at]; c > ' ' && c != ',' && c != ':' {
+			r.at = at
 			return c
 		}
 	}
-	panic(fmt.Sprintf("unexpected end of line: %s", r.line))
+	panic("unexpected end of line: " + string(r.line))
 }
 
 func (r *reader) open(bracket byte) {
 	if r.next() != bracket {
-		panic(fmt.Sprintf("expected %c at column %d: %s", bracket, r.at+1, r.line))
+		r.fail(string(bracket))
 	}
 	r.at++
 }
@@ -209,25 +207,28 @@ func (r *reader) more(bracket byte) bool {
 func (r *reader) number() uint64 {
 	number, first := uint64(0), r.next()
 	if first < '0' || first > '9' {
-		panic(fmt.Sprintf("expected a number at column %d: %s", r.at+1, r.line))
+		r.fail("a number")
 	}
-	for ; r.at < len(r.line); r.at++ {
-		digit := r.line[r.at] - '0'
-		if digit > 9 {
-			break
-		}
-		number = 10*number + uint64(digit)
+	line, at := r.line, r.at
+	for ; at < len(line) && line[at]-'0' <= 9; at++ {
+		number = 10*number + uint64(line[at]-'0')
 	}
+	r.at = at
 	return number
 }
 
 // word reads a string that has no escapes, such as a key.
 func (r *reader) word() []byte {
-	value := r.skip()
-	return value[1 : len(value)-1]
+	r.open('"')
+	from := r.at
+	r.skipText()
+	return r.line[from : r.at-1]
 }
 
 func (r *reader) text() string {
+	if r.next() != '"' {
+		r.fail("a string")
+	}
 	value := r.skip()
 	for _, c := range value {
 		if c == '\\' {
@@ -244,36 +245,56 @@ func (r *reader) text() string {
 // skip consumes the next value and returns its raw bytes.
 func (r *reader) skip() []byte {
 	first := r.next()
+	if first == '}' || first == ']' {
+		r.fail("a value")
+	}
 	from := r.at
 	r.at++
 	switch first {
 	case '"':
 		r.skipText()
 	case '{', '[':
-		closing := first + 2
-		for r.more(closing) {
-			r.skip()
-		}
-	case '}', ']':
-		panic(fmt.Sprintf("expected a value at column %d: %s", r.at, r.line))
+		r.skipNested()
 	default:
-		for r.at < len(r.line) && strings.IndexByte(" \t\r\n,:]}", r.line[r.at]) < 0 {
+		for r.at < len(r.line) && !endsValue(r.line[r.at]) {
 			r.at++
 		}
 	}
 	return r.line[from:r.at]
 }
 
-// skipText consumes the rest of a string after its opening quote.
-func (r *reader) skipText() {
-	for r.at < len(r.line) {
-		c := r.line[r.at]
+func endsValue(c byte) bool { return c <= ' ' || c == ',' || c == ':' || c == ']' || c == '}' }
+
+// skipNested consumes the rest of an object or an array after its opening bracket.
+func (r *reader) skipNested() {
+	for depth := 1; depth > 0; {
+		c := r.next()
 		r.at++
-		if c == '"' {
-			return
-		}
-		if c == '\\' {
-			r.at++
+		switch c {
+		case '"':
+			r.skipText()
+		case '{', '[':
+			depth++
+		case '}', ']':
+			depth--
 		}
 	}
+}
+
+// skipText consumes the rest of a string after its opening quote.
+func (r *reader) skipText() {
+	line, at := r.line, r.at
+	for ; at < len(line) && line[at] != '"'; at++ {
+		if line[at] == '\\' {
+			at++
+		}
+	}
+	if at >= len(line) {
+		r.fail("the end of a string")
+	}
+	r.at = at + 1
+}
+
+func (r *reader) fail(expected string) {
+	panic(fmt.Sprintf("expected %s at column %d: %s", expected, r.at+1, r.line))
 }

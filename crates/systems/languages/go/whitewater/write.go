@@ -22,26 +22,22 @@ func (l *line) comma() {
 
 func (l *line) key(name string) {
 	l.comma()
-	*l = append(*l, '"')
-	*l = append(*l, name...)
-	*l = append(*l, '"', ':')
+	*l = append(append(append(*l, '"'), name...), '"', ':')
 }
 
 func (l *line) value(number uint64) { *l = strconv.AppendUint(*l, number, 10) }
 
 func (l *line) quoted(text string) {
-	*l = append(*l, '"')
+	out, plain := append(*l, '"'), 0
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"' || c == '\\':
-			*l = append(*l, '\\', c)
+			out, plain = append(append(out, text[plain:i]...), '\\', c), i+1
 		case c < ' ':
-			*l = append(*l, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		default:
-			*l = append(*l, c)
+			out, plain = append(append(out, text[plain:i]...), '\\', 'u', '0', '0', hex[c>>4], hex[c&15]), i+1
 		}
 	}
-	*l = append(*l, '"')
+	*l = append(append(out, text[plain:]...), '"')
 }
 
 func (l *line) number(name string, value uint64) {

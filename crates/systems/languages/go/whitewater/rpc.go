@@ -1,0 +1,60 @@
+package whitewater
+
+// RPC is a request or a reply of the Raft paper, for nodes that need no message format of their own. It is encoded
+// several times faster than by encoding/json. Use field names in its literals: it may gain fields.
+type RPC struct {
+	Kind Kind
+	// Term is the current term of the sender.
+	Term uint64
+	// PrevIndex and PrevTerm identify the entry before Entries, or the last entry of a candidate or a snapshot.
+	PrevIndex, PrevTerm uint64
+	Entries             []Entry
+	// CommitIndex is leaderCommit in AppendEntries.
+	CommitIndex uint64
+	// Granted reports, in a reply, whether the vote was granted or the entries were accepted.
+	Granted bool
+	// MatchIndex is the highest durable index that matches the leader's log. On a rejection it is only a hint.
+	MatchIndex uint64
+	// State is the Snapshot.State of InstallSnapshot.
+	State string
+
+	_ struct{}
+}
+
+// SendRPC is Send for an RPC. The receiver passes the body to ParseRPC.
+func (e *Effects) SendRPC(to int, rpc RPC) {
+	body := &e.body
+	*body = append((*body)[:0], '[')
+	body.quoted(string(rpc.Kind))
+	granted := uint64(0)
+	if rpc.Granted {
+		granted = 1
+	}
+	for _, number := range [...]uint64{rpc.Term, rpc.PrevIndex, rpc.PrevTerm, rpc.CommitIndex, granted, rpc.MatchIndex} {
+		body.raw(",")
+		body.value(number)
+	}
+	body.raw(",")
+	body.quoted(rpc.State)
+	for i := range rpc.Entries {
+		body.entry(&rpc.Entries[i])
+	}
+	body.raw("]")
+	e.Send(Message{
+		To: to, Kind: rpc.Kind, Term: rpc.Term, Granted: rpc.Granted, Acknowledged: rpc.MatchIndex,
+		PrevLogIndex: rpc.PrevIndex, Entries: len(rpc.Entries), CommitIndex: rpc.CommitIndex, Body: *body,
+	})
+}
+
+// ParseRPC decodes the body of a message from SendRPC, and panics on any other.
+func ParseRPC(body []byte) (rpc RPC) {
+	r := reader{line: body}
+	r.open('[')
+	rpc.Kind = Kind(r.text())
+	rpc.Term, rpc.PrevIndex, rpc.PrevTerm, rpc.CommitIndex = r.number(), r.number(), r.number(), r.number()
+	rpc.Granted, rpc.MatchIndex, rpc.State = r.number() == 1, r.number(), r.text()
+	for r.more(']') {
+		rpc.Entries = append(rpc.Entries, r.entry())
+	}
+	return rpc
+}
