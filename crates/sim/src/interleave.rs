@@ -20,6 +20,18 @@ pub trait Session {
 
     /// Continues until a task has ended, and returns its slot. At least one task must be in progress.
     ///
-    /// Returns `None` if the system has failed. The tasks in progress must then be repeated alone.
-    fn wait(&mut self) -> Option<usize>;
+    /// # Errors
+    ///
+    /// If the system has failed. All tasks have then ended, without valid results, and no more can be started.
+    fn wait(&mut self) -> Result<usize, Failure>;
+}
+
+/// Why a session has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Failure {
+    /// The system took longer for the steps of all runs than it may for one. It may only be slow.
+    TimedOut,
+    /// The system exited or broke the contract. The run in this slot was the first to end because of that.
+    Broke(usize),
 }

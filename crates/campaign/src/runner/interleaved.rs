@@ -1,11 +1,10 @@
 //! Keeps several runs in progress on one thread, for a system that waits less that way.
 //!
-//! This is only a shortcut. After a failure of the system's process, the runs in progress end without a result. The
-//! caller repeats them alone, so that the message of that failure belongs to one run.
+//! A failure of the system's process ends all of them. The caller repeats them alone, to find the run that causes it.
 
 use std::cell::Cell;
 use std::rc::Rc;
-use whitewater_sim::interleave::{Interleaver, Session};
+use whitewater_sim::interleave::{Failure, Interleaver, Session};
 use whitewater_sim::run::Runner;
 
 /// The runs in progress. Each has a key `K`, and yields a `T`.
@@ -13,6 +12,13 @@ pub(crate) struct Interleaved<K, T> {
     /// `None` if the system cannot interleave runs, or has failed to.
     session: Option<Box<dyn Session>>,
     slots: Vec<Slot<K, T>>,
+}
+
+/// The runs that were in progress when the system's process failed.
+pub(crate) struct Aborted<K, T> {
+    pub(crate) keys: Vec<K>,
+    /// Their results, which describe the failure, the most direct first. Empty if the process may only have been slow.
+    pub(crate) witnesses: Vec<T>,
 }
 
 struct Slot<K, T> {
@@ -69,13 +75,21 @@ impl<K, T: 'static> Interleaved<K, T> {
     }
 
     /// Continues until a run ends, and returns its key and its result. Returns `None` if none is in progress.
-    pub(crate) fn wait(&mut self) -> Option<(K, Option<T>)> {
+    /// After an error, there is no room for further runs.
+    pub(crate) fn wait(&mut self) -> Option<Result<(K, T), Aborted<K, T>>> {
         self.any()?;
-        if let Some(number) = self.session.as_mut().and_then(|session| session.wait()) {
-            let slot = &mut self.slots[number];
-            return Some((slot.key.take()?, slot.lane.result.take()));
-        }
+        let witnesses = match self.session.as_mut()?.wait() {
+            Ok(number) => {
+                let slot = &mut self.slots[number];
+                return slot.key.take().zip(slot.lane.result.take()).map(Ok);
+            }
+            Err(Failure::Broke(first)) => {
+                self.slots.swap(0, first);
+                self.slots.iter().filter_map(|slot| slot.lane.result.take()).collect()
+            }
+            Err(Failure::TimedOut | _) => Vec::new(),
+        };
         self.session = None;
-        Some((self.slots.iter_mut().find_map(|slot| slot.key.take())?, None))
+        Some(Err(Aborted { keys: self.slots.drain(..).filter_map(|slot| slot.key).collect(), witnesses }))
     }
 }

@@ -140,10 +140,18 @@ impl Worker {
                 let run = move |runner: &mut dyn Runner| batch.look(place, runner);
                 self.interleaved.start(place, || new_runner(self.make, &self.exemptions), run);
             }
-            let Some((place, look)) = self.interleaved.wait().or_else(|| Some((batch.take()?, None))) else {
-                return;
+            let alone = match self.interleaved.wait() {
+                Some(Ok((place, look))) => {
+                    batch.record(place, look);
+                    continue;
+                }
+                Some(Err(aborted)) => aborted.keys,
+                None => match batch.take() {
+                    Some(place) => vec![place],
+                    None => return,
+                },
             };
-            batch.record(place, look.unwrap_or_else(|| batch.look(place, self.runner.as_mut())));
+            alone.into_iter().for_each(|place| batch.record(place, batch.look(place, self.runner.as_mut())));
         }
     }
 }

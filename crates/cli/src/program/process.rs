@@ -86,6 +86,7 @@ pub(super) struct Process {
     timeouts: Option<Timeouts>,
     /// Whether it has responded at least once.
     has_started: bool,
+    has_timed_out: bool,
 }
 
 /// Why there is no response.
@@ -122,6 +123,7 @@ impl Process {
             shows_startup: is_first && launch.shows_startup,
             timeouts: (!launch.is_debugged).then_some(launch.timeouts),
             has_started: false,
+            has_timed_out: false,
         })
     }
 
@@ -178,6 +180,7 @@ impl Process {
 
     /// Ends the program, and describes the failure with the last lines that it logged.
     fn abort(&mut self, failure: &Failure) -> String {
+        self.has_timed_out = matches!(failure, Failure::TimedOut(_));
         if matches!(failure, Failure::Exited) {
             self.input = None;
             self.group.end(TIME_TO_FAIL);
@@ -228,6 +231,10 @@ impl Peer for Process {
             format!("invalid response at byte {}; encode it as UTF-8", error.valid_up_to() + 1)
         })?);
         Ok(())
+    }
+
+    fn has_timed_out(&self) -> bool {
+        self.has_timed_out
     }
 
     fn unasked(&mut self) -> Option<String> {

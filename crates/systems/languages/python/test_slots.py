@@ -1,4 +1,4 @@
-"""Checks that interleaving runs changes no result, even if the process fails meanwhile.
+"""Checks that interleaving runs changes no result, and hides no failure of the process.
 
     python3 test_slots.py PATH_OF_WHITEWATER
 
@@ -13,11 +13,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
 NONDETERMINISTIC = 6
+TIMEOUT_NOTE = "repeated one at a time"
 
 
 def play(mode: str) -> None:
@@ -28,12 +30,14 @@ def play(mode: str) -> None:
         slot, more = fields.pop("slot", 0), fields.pop("more", False)
         if slot == 1 and name == "request":
             Path("interleaved").touch()
-            if mode == "exits":
-                return
-            if mode == "chatters":
+            if mode == "exits in one slot":
+                sys.exit("heap corrupted")
+            if mode == "chatters in one slot":
                 print("{}")
-        if slot == 1 and name == "hello" and mode == "chatters after its last event":
-            print("{}")
+            if mode == "is slow in one slot":
+                time.sleep(60)
+        if name == "start" and fields["luck"] % 8 == 0 and mode.startswith("exits on some seeds"):
+            sys.exit("unlucky")
         if mode == "mixes":
             slot = 0
         if slot not in children:
@@ -44,18 +48,18 @@ def play(mode: str) -> None:
         print(json.dumps(event), file=child.stdin, flush=True)
         response = json.loads(child.stdout.readline())
         if name == "hello":
-            response["slots"] = 0 if mode == "alone" else 3
+            response["slots"] = 0 if mode.endswith("alone") else 3
         print(json.dumps(response), flush=not more)
 
 
 def fuzz(whitewater: Path, mode: str) -> tuple[bool, bool, Any]:
-    """Returns whether runs were interleaved, whether there was a warning about that, and the report."""
-    program = f'"{sys.executable}" "{Path(__file__).resolve()}" --play {mode}'
+    """Returns whether runs were interleaved, whether there was a note about a timeout, and the report."""
+    program = f'"{sys.executable}" "{Path(__file__).resolve()}" --play "{mode}"'
     command = [str(whitewater), "fuzz", "campaign/small", "--seeds", "8", "--set", "run_for=1s", "-j1", "--no-shrink"]
     with tempfile.TemporaryDirectory() as folder:
         command += ["--format", "json", "-q", "--program", program]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
-        return Path(folder, "interleaved").exists(), "during interleaved runs" in done.stderr, json.loads(done.stdout)
+        return Path(folder, "interleaved").exists(), TIMEOUT_NOTE in done.stderr, json.loads(done.stdout)
 
 
 def fuzz_edited(whitewater: Path, edits: dict[str, str], *arguments: str) -> tuple[Any, list[str]]:
@@ -69,7 +73,7 @@ def fuzz_edited(whitewater: Path, edits: dict[str, str], *arguments: str) -> tup
         shutil.copy(HERE / "whitewater.py", folder)
         command = [str(whitewater), "fuzz", "--format", "json", "-q", "--program", f'"{sys.executable}" raft.py']
         done = subprocess.run([*command, *arguments], cwd=folder, capture_output=True, text=True, check=False)
-        assert "during interleaved runs" not in done.stderr, done.stderr
+        assert TIMEOUT_NOTE not in done.stderr, done.stderr
         report = json.loads(done.stdout)
         del report["env"]
         return report, [path.read_text(encoding="utf-8") for path in sorted(Path(folder).glob("reports/failures/*"))]
@@ -99,12 +103,20 @@ def main(whitewater: Path) -> None:
     check_client(whitewater)
     _, _, alone = fuzz(whitewater, "alone")
     assert alone["exit"] == 0, alone["result"]
-    for mode in ("interleaves", "exits", "chatters", "chatters after its last event"):
-        was_interleaved, warned, report = fuzz(whitewater, mode)
-        assert warned == (mode != "interleaves"), mode
+    for mode in ("interleaves", "is slow in one slot"):
+        was_interleaved, noted, report = fuzz(whitewater, mode)
+        assert noted == (mode != "interleaves"), mode
         assert was_interleaved and report["exit"] == 0, (mode, report["result"])
         assert report["scenarios"][0]["digest"] == alone["scenarios"][0]["digest"], mode
         print(f"ok   a program that {mode} has the same digest")
+    for mode, evidence in {"exits in one slot": "heap corrupted", "chatters in one slot": "panicked"}.items():
+        _, _, report = fuzz(whitewater, mode)
+        assert report["exit"] == NONDETERMINISTIC and evidence in json.dumps(report), (mode, report["result"])
+        print(f"ok   a program that {mode} fails, although no run does alone")
+    first, second = (fuzz(whitewater, mode)[2] for mode in ("exits on some seeds", "exits on some seeds, alone"))
+    assert first["exit"] == second["exit"] == 1, (first["result"], second["result"])
+    assert first["scenarios"][0]["digest"] == second["scenarios"][0]["digest"]
+    print("ok   an exit is blamed on the same seeds as without slots")
     _, _, mixed = fuzz(whitewater, "mixes")
     assert mixed["exit"] != 0 or mixed["scenarios"][0]["digest"] == alone["scenarios"][0]["digest"], mixed["result"]
     print("ok   a program that mixes up its slots gets no false pass")

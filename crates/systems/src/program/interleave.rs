@@ -3,14 +3,14 @@
 //! The simulator waits for a response in the middle of a step. Each slot therefore has a coroutine, which is
 //! suspended until every other run has an event to send, too.
 
-use crate::program::link::{Link, Peer, keep_link, take_link, with_peer, without_link};
+use crate::program::link::{Link, Peer, keep_link, take_link, unasked_for, with_peer, without_link};
 use generator::{Generator, Gn};
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::Write;
 use std::rc::Rc;
 use std::sync::Once;
-use whitewater_sim::interleave::{Interleaver, Session, Task};
+use whitewater_sim::interleave::{Failure, Interleaver, Session, Task};
 
 /// More runs than this save no further system calls, and no longer fit in the processor's cache.
 const MAX_RUNS: usize = 32;
@@ -22,9 +22,11 @@ const STACK_WORDS: usize = 1 << 18;
 const MORE: &str = "true ";
 const NO_MORE: &str = "false";
 
-const WARNING: &str = "warning: the program exited, hung or gave an invalid response during interleaved runs. They are \
-                       repeated one at a time. If they pass, check what its `slots` share.";
-static WARNED: Once = Once::new();
+const TIMEOUT_NOTE: &str = "note: the program did not answer the events of several interleaved runs within the step \
+                            timeout, so they are repeated one at a time";
+static NOTED: Once = Once::new();
+
+const OUT_OF_STEP: &str = "the program gave an invalid or extra response in another run";
 
 thread_local! {
     /// Carries a task into its coroutine, whose closure can only capture what is `Send`.
@@ -71,33 +73,30 @@ impl Session for Coroutines {
         }
         let exchange = Rc::clone(&self.exchange);
         STARTING.set(Some(Box::new(move || {
-            // Responses that are out of step belong to other runs, so none of the results can be trusted.
             let is_in_step = with_peer(Box::new(Slot::new(slot, &exchange)), task);
-            let exchange = &mut *exchange.borrow_mut();
-            exchange.has_failed |= !is_in_step;
-            exchange.ended.push_back(slot);
+            exchange.borrow_mut().end_task(slot, is_in_step);
         })));
         without_link(|| self.coroutines[slot].resume());
     }
 
-    fn wait(&mut self) -> Option<usize> {
+    fn wait(&mut self) -> Result<usize, Failure> {
         loop {
             let mut exchange = self.exchange.borrow_mut();
-            if exchange.has_failed {
-                WARNED.call_once(|| _ = writeln!(std::io::stderr(), "{WARNING}"));
-                return None;
+            if exchange.failure.is_some() {
+                drop(exchange);
+                return Err(self.fail());
             }
             if exchange.waiting.is_empty() {
                 self.process = self.process.take().and_then(keep_link);
-                return exchange.ended.pop_front();
             }
             if let Some(slot) = exchange.ended.pop_front() {
-                return Some(slot);
+                return Ok(slot);
             }
-            self.process = self.process.take().or_else(|| take_link().ok());
             self.responses.clear();
-            exchange.has_failed =
-                !self.process.as_mut().is_some_and(|link| exchange.send(link.peer(), &mut self.responses));
+            let process = self.process.take().map_or_else(take_link, Ok);
+            let sent =
+                process.and_then(|link| exchange.send(self.process.insert(link).peer(), &mut self.responses));
+            exchange.failure = sent.err();
             drop(exchange);
             self.deliver();
         }
@@ -116,17 +115,31 @@ impl Coroutines {
             }
         });
     }
-}
 
-impl Drop for Coroutines {
-    /// Lets every coroutine return. Cancelling one would unwind through the simulator, which catches that.
-    fn drop(&mut self) {
-        self.exchange.borrow_mut().has_failed = true;
+    fn fail(&mut self) -> Failure {
+        self.finish();
+        if self.process.take().is_some_and(|mut link| link.peer().has_timed_out()) {
+            NOTED.call_once(|| _ = writeln!(std::io::stderr(), "{TIMEOUT_NOTE}"));
+            return Failure::TimedOut;
+        }
+        Failure::Broke(self.exchange.borrow().first_failed.unwrap_or_default())
+    }
+
+    /// Fails the runs in progress, and lets every coroutine return. Cancelling one would unwind through the
+    /// simulator, which catches that.
+    fn finish(&mut self) {
+        self.exchange.borrow_mut().failure.get_or_insert_default();
         for coroutine in &mut self.coroutines {
             while !coroutine.is_done() {
                 without_link(|| coroutine.resume());
             }
         }
+    }
+}
+
+impl Drop for Coroutines {
+    fn drop(&mut self) {
+        self.finish();
     }
 }
 
@@ -147,17 +160,31 @@ struct Exchange {
     response: String,
     /// The slots whose tasks have ended.
     ended: VecDeque<usize>,
-    has_failed: bool,
+    /// The message with which all runs end, once the process has failed.
+    failure: Option<String>,
+    /// The slot of the first run that could not use the process to its end.
+    first_failed: Option<usize>,
 }
 
 impl Exchange {
-    /// Sends the waiting events. Returns false unless the process gives exactly one response to each.
-    fn send(&mut self, process: &mut dyn Peer, responses: &mut String) -> bool {
+    /// Sends the waiting events, and reads a response to each.
+    fn send(&mut self, process: &mut dyn Peer, responses: &mut String) -> Result<(), String> {
         self.events[self.last_more..][..NO_MORE.len()].copy_from_slice(NO_MORE.as_bytes());
-        let has_responded = process.unasked().is_none()
-            && process.ask_all(&self.events, self.waiting.len(), responses).is_ok();
+        let result = match process.unasked() {
+            Some(extra) => Err(unasked_for(&[&extra])),
+            None => process.ask_all(&self.events, self.waiting.len(), responses),
+        };
         self.events.clear();
-        has_responded
+        result
+    }
+
+    fn end_task(&mut self, slot: usize, is_in_step: bool) {
+        self.ended.push_back(slot);
+        if !is_in_step {
+            // Responses that are out of step belong to other runs, so none of the results can be trusted.
+            self.failure.get_or_insert_with(|| OUT_OF_STEP.to_owned());
+            self.first_failed.get_or_insert(slot);
+        }
     }
 }
 
@@ -194,7 +221,10 @@ impl Peer for Slot {
         suspend();
         let exchange = &mut *self.exchange.borrow_mut();
         std::mem::swap(answer, &mut exchange.response);
-        if exchange.has_failed { Err("the process failed in another run".to_owned()) } else { Ok(()) }
+        let explained = |why| {
+            format!("{why}\n        The process hosted interleaved runs; any of them may be the cause.")
+        };
+        exchange.failure.as_ref().map(explained).map_or(Ok(()), Err)
     }
 
     fn unasked(&mut self) -> Option<String> {

@@ -39,6 +39,11 @@ pub trait Peer {
         Err("this process takes one event at a time".to_owned())
     }
 
+    /// Returns true if the process was killed because it did not respond in time.
+    fn has_timed_out(&self) -> bool {
+        false
+    }
+
     /// Returns any extra line printed since the last response.
     fn unasked(&mut self) -> Option<String>;
 
@@ -259,7 +264,7 @@ impl Link {
 }
 
 /// What is wrong if answers and events are out of step.
-fn unasked_for(lines: &[&str]) -> String {
+pub(super) fn unasked_for(lines: &[&str]) -> String {
     let quoted = |line: &&str| format!("`{}`", line.trim_end().chars().take(QUOTED).collect::<String>());
     let quoted: Vec<String> = lines.iter().map(quoted).collect();
     format!("unexpected output from the program: {}; print exactly one response per event", quoted.join(", "))

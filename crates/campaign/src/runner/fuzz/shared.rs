@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
 use whitewater_check::exemptions::Cause;
+use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Pulse;
@@ -34,6 +35,11 @@ impl Finished {
     /// `None` if the system refused the run.
     pub(super) fn digest(&self) -> Option<u64> {
         self.result.as_ref().ok().map(|(verdict, _)| verdict.digest)
+    }
+
+    /// Returns true if the system panicked or its process failed, even as a known failure.
+    pub(super) fn has_panicked(&self) -> bool {
+        self.causes.iter().any(|cause| cause.property() == Property::Panicked)
     }
 }
 

@@ -7,10 +7,11 @@ use crate::jobs::batch::Batch;
 use crate::runner::determinism::Difference;
 use crate::runner::fuzz::Job;
 use crate::runner::fuzz::shared::{Finished, Shared, ThreadState};
-use crate::runner::interleaved::Interleaved;
+use crate::runner::interleaved::{Aborted, Interleaved};
 use crate::runner::worker::{Worker, locked};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use whitewater_check::property::Property;
 use whitewater_sim::chance::mix;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
@@ -76,10 +77,36 @@ impl Thread<'_> {
             self.start(turn);
         }
         let (turn, interleaved) = match self.interleaved.any().copied() {
-            Some(Turn { job, seed, .. }) => self.watched(job, seed, |thread| thread.interleaved.wait())?,
             None => (self.take()?, None),
+            Some(Turn { job, seed, .. }) => {
+                match self.watched(job, seed, |thread| thread.interleaved.wait())? {
+                    Ok((turn, run)) => (turn, Some(run)),
+                    Err(aborted) => return self.repeat_alone(aborted),
+                }
+            }
         };
-        let (shared, run) = (self.shared, self.complete(turn, interleaved)?);
+        let run = self.complete(turn, interleaved)?;
+        self.finish(turn, run);
+        Some(())
+    }
+
+    /// Repeats the runs that a failed process hosted. If none of them makes it fail again, the failure still counts:
+    /// one run that it ended is recorded as it was, and then shows as nondeterministic.
+    fn repeat_alone(&mut self, Aborted { mut keys, witnesses }: Aborted<Turn, Finished>) -> Option<()> {
+        let mut witness = witnesses.into_iter().find(Finished::has_panicked);
+        let is_witness = |turn: &Turn, run: &Finished| (run.job, run.seed) == (turn.job, turn.seed);
+        keys.sort_by_key(|turn| witness.as_ref().is_some_and(|run| is_witness(turn, run)));
+        for turn in keys {
+            let alone = self.complete(turn, None)?;
+            witness.take_if(|_| alone.has_panicked());
+            self.finish(turn, witness.take_if(|run| is_witness(&turn, run)).unwrap_or(alone));
+        }
+        Some(())
+    }
+
+    /// Records a run, or with `fail_fast` every run whose turn has come.
+    fn finish(&mut self, turn: Turn, run: Finished) {
+        let shared = self.shared;
         match &shared.fail_fast {
             None => _ = self.record(run),
             Some(buffer) => buffer.finish(turn.ticket, run, |run| {
@@ -90,7 +117,6 @@ impl Thread<'_> {
                 failed
             }),
         }
-        Some(())
     }
 
     fn take(&self) -> Option<Turn> {
@@ -217,9 +243,21 @@ impl Thread<'_> {
     fn catch(&self, job: usize, batch: &Batch<'_>, verdict: &Verdict) -> Option<Difference> {
         let (plan, again) = self.film(batch, verdict.seed, verdict.outcome() == Outcome::Violated)?;
         self.keep(job, batch, &plan, &again);
+        if again.found_of(Property::Panicked).is_none() {
+            self.keep_panic(job, verdict);
+        }
         let digests = (verdict.digest, again.digest);
         let differs = digests.0 != digests.1 && !self.shared.how.settings.stop_early;
         differs.then_some(Difference { seed: verdict.seed, step: None, digests })
+    }
+
+    /// Reports a panic that did not recur. It has no capsule, so its message is the only evidence.
+    fn keep_panic(&self, job: usize, verdict: &Verdict) {
+        let group = Group::of(&self.shared.jobs[job].file, verdict);
+        if let Some(group) = group.filter(|group| group.property == Property::Panicked) {
+            self.shared.records.failed(&group);
+            locked(&self.shared.groups)[job].add(group);
+        }
     }
 
     /// Runs a seed to the end of its plan. Only the trail of a violation needs the trace.
