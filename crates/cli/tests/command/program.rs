@@ -58,6 +58,25 @@ fn a_program_that_dies_is_a_finding_and_the_other_seeds_go_on() {
 }
 
 #[test]
+fn an_exit_that_does_not_recur_keeps_its_message() {
+    let (code, said, _) =
+        told(&run_in("program-ages", &["fuzz", "calm.json", "--seeds", "2", "-j1"], "ages"));
+    assert!(code == Some(6) && said.contains("(exit status: 3)\n        worn out"), "{said}");
+}
+
+#[test]
+fn the_shrunk_size_is_that_of_the_capsule() {
+    let args = ["fuzz", "calm.json", "--seeds", "1", "-j1", "--format", "json"];
+    let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect("it is JSON");
+    let report = json(&stdout(&run_in("program-wears", &args, "wears")));
+    let place = folder("program-wears-moved").with_file_name("program-wears");
+    let capsule = place.join("reports/failures").read_dir().expect("there are failures").next();
+    let capsule = std::fs::read_to_string(capsule.expect("there is one").expect("it is listed").path());
+    let step = json(&capsule.expect("it is readable"))["found"]["step"].as_u64().expect("it has a step");
+    assert_eq!(report["kinds"][0]["shrunk"]["to"]["steps"], step);
+}
+
+#[test]
 fn a_program_that_does_not_answer_is_ended() {
     let (code, said, _) = told(&run_in("program-hangs", &["run", "calm.json"], "hangs"));
     assert!(code == Some(1) && said.contains("the program did not respond within 5 s"), "{said}");

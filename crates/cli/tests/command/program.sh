@@ -8,6 +8,11 @@ while read -r line; do
     '{"run"'*) step=0 ;;
     *) step=$((step + 1)); printf '\033[31mevent %s.\033[0m\n' $step >&2 ;;
     esac
+    # These die because of earlier runs in the same process.
+    case "$1 $line" in
+    'ages {"run"'*) runs=$((runs + 1)); [ $runs -lt 4 ] || { echo 'worn out' >&2; exit 3; } ;;
+    'wears {"timer"'*) timers=$((timers + 1)); [ $timers -lt 6 ] || exit 3 ;;
+    esac
     case "$line" in
     '{"hello"'*) echo '{"name":"nobody","version":"1.0","options":["patience"]}' ;;
     '{"start"'*) echo '{"effects":["set_election_timer"]}' ;;

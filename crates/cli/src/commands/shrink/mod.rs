@@ -223,20 +223,20 @@ impl<'a> Capsule<'a> {
         });
         kept?;
         let Some(shrunk) = shrunk else { return Ok(None) };
-        if self.from.is_some() && !is_smaller(&shrunk) {
-            let needs = needs_with(&case, &self.exemptions);
-            return Ok(Some(Shrunk { plan: case.plan, to: shrunk.from, needs, ..shrunk }));
-        }
         let from = ShrunkFrom { faults: from.faults.max(shrunk.from.faults as u64), ..from };
-        self.write(shrunk_capsule_with(
-            &shrunk,
-            self.property,
-            self.runner,
-            &from,
-            self.schema.as_deref(),
-            &self.exemptions,
-        ))?;
-        Ok(Some(shrunk))
+        let (schema, exemptions) = (self.schema.as_deref(), &self.exemptions);
+        // There is no text if the result does not fail again, as when a program's extra output spills into the next run.
+        let text = (self.from.is_none() || is_smaller(&shrunk))
+            .then(|| shrunk_capsule_with(&shrunk, self.property, self.runner, &from, schema, exemptions));
+        if let Some(text) = text.flatten() {
+            write(self.path, &text)?;
+            return Ok(Some(shrunk));
+        }
+        if self.from.is_none() {
+            write(self.path, &self.text)?;
+        }
+        let needs = needs_with(&case, exemptions);
+        Ok(Some(Shrunk { plan: case.plan, to: shrunk.from, needs, ..shrunk }))
     }
 
     /// The run from which the capsule was shrunk.
@@ -251,17 +251,8 @@ impl<'a> Capsule<'a> {
     }
 
     fn keep(&self, plan: &Plan, from: &ShrunkFrom) -> std::io::Result<()> {
-        self.write(small_capsule_with(
-            plan,
-            self.property,
-            self.runner,
-            from,
-            self.schema.as_deref(),
-            &self.exemptions,
-        ))
-    }
-
-    fn write(&self, text: Option<String>) -> std::io::Result<()> {
+        let schema = self.schema.as_deref();
+        let text = small_capsule_with(plan, self.property, self.runner, from, schema, &self.exemptions);
         text.map_or(Ok(()), |text| write(self.path, &text))
     }
 }
