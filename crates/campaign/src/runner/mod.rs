@@ -3,7 +3,6 @@
 pub mod determinism;
 mod exemptions;
 pub mod fuzz;
-pub(crate) mod interleaved;
 pub mod run;
 pub mod summary;
 pub mod test_api;

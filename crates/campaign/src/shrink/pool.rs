@@ -5,7 +5,7 @@
 //! count towards the budget.
 
 use crate::jobs::batch::MakeRunner;
-use crate::runner::interleaved::Interleaved;
+use crate::jobs::interleaved::Interleaved;
 use crate::shrink::Case;
 use crate::shrink::candidate::{Goal, Observation, Sighting, cost, cost_without_steps};
 use std::collections::BTreeMap;

@@ -3,9 +3,9 @@
 mod recording;
 
 use crate::jobs::batch::Batch;
+use crate::jobs::interleaved::{Aborted, Interleaved};
 use crate::runner::determinism::Difference;
 use crate::runner::fuzz::shared::{Finished, Shared, ThreadState};
-use crate::runner::interleaved::{Aborted, Interleaved};
 use crate::runner::worker::{Worker, locked};
 use std::sync::Arc;
 use whitewater_sim::chance::mix;
