@@ -48,7 +48,7 @@ pub fn single_run(plan: &Plan) -> Plan {
 }
 
 /// Returns the text of a capsule for a plan that was shrunk from another run. It runs the plan once more for that.
-/// Returns `None` if the run does not violate the property.
+/// Returns `None` if the run does not violate the property, or the plan is outside the limits of a scenario.
 #[must_use]
 pub fn small_capsule(
     plan: &Plan,
@@ -133,7 +133,9 @@ fn small(
         found.step,
         from.steps
     );
-    Some(with_schema(Scenario::written_with(plan, Some(&found), &about, exemptions), schema))
+    let text = with_schema(Scenario::written_with(plan, Some(&found), &about, exemptions), schema);
+    // Shrinking can leave the limits of the scenario format, as with a run of less than 1 ms.
+    Scenario::parse("capsule", &text).is_ok().then_some(text)
 }
 
 /// Returns the text of a capsule for a schedule that an exploration has found, and the number of steps up to the violation.

@@ -224,6 +224,10 @@ fn its_capsule_is_a_scenario_like_any_other() {
     };
     let unproven = Shrunk { needs: Vec::new(), ..shrunk.clone() };
     assert!(shrunk.to.faults > 0 && text(&unproven).contains("some remaining faults may be unnecessary"));
+    let mut endless = shrunk.clone();
+    endless.plan.run_for = 100_000_000_000_000_000;
+    assert!(violates(&endless.plan, property));
+    assert_eq!(shrunk_capsule(&endless, property, runner, &from, None), None, "no release could open it");
     let text = text(&shrunk);
     assert!(text.contains("Every remaining fault is needed."), "{text}");
     let scenario =
