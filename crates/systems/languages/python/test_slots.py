@@ -63,7 +63,7 @@ def fuzz(whitewater: Path, mode: str) -> tuple[bool, bool, Any]:
 
 
 def fuzz_edited(whitewater: Path, edits: dict[str, str], *arguments: str) -> tuple[Any, list[str]]:
-    """Returns the report and the capsules of a campaign on a copy of `raft.py`."""
+    """Returns the report and the shrunk capsules of a campaign on a copy of `raft.py`."""
     source = (HERE / "raft.py").read_text(encoding="utf-8")
     for old, new in edits.items():
         assert old in source, old
@@ -71,12 +71,18 @@ def fuzz_edited(whitewater: Path, edits: dict[str, str], *arguments: str) -> tup
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "raft.py").write_text(source, encoding="utf-8")
         shutil.copy(HERE / "whitewater.py", folder)
-        command = [str(whitewater), "fuzz", "--format", "json", "-q", "--program", f'"{sys.executable}" raft.py']
-        done = subprocess.run([*command, *arguments], cwd=folder, capture_output=True, text=True, check=False)
+        common = ["--format", "json", "-q", "--program", f'"{sys.executable}" raft.py']
+        command = [str(whitewater), "fuzz", "--no-shrink", *common, *arguments]
+        done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         assert TIMEOUT_NOTE not in done.stderr, done.stderr
         report = json.loads(done.stdout)
         del report["env"]
-        return report, [path.read_text(encoding="utf-8") for path in sorted(Path(folder).glob("reports/failures/*"))]
+        capsules = sorted(Path(folder).glob("reports/failures/*"))
+        for capsule in capsules if report["exit"] == 1 else []:
+            # A small budget ends the search, not the time limit that a campaign sets for programs.
+            command = [str(whitewater), "shrink", str(capsule), "--budget", "15000", *common]
+            subprocess.run(command, cwd=folder, capture_output=True, check=True)
+        return report, [capsule.read_text(encoding="utf-8") for capsule in capsules]
 
 
 def check_client(whitewater: Path) -> None:
@@ -87,9 +93,9 @@ def check_client(whitewater: Path) -> None:
     print("ok   the client keeps the nodes and snapshots of each slot apart")
 
     bug = {" and is_up_to_date": ""}
-    for options in (["--no-shrink", "--fail-fast"], []):
+    for options in (["--fail-fast"], []):
         interleaved = fuzz_edited(whitewater, bug, "campaign/small", "--seeds", "16", *options, "-j1")
-        assert interleaved[0]["exit"] == 1 and interleaved[1], interleaved
+        assert interleaved[0]["exit"] == 1 and "shrunk_from" in interleaved[1][0], interleaved[0]["result"]
         assert interleaved == fuzz_edited(whitewater, bug | alone, "campaign/small", "--seeds", "16", *options, "-j2")
     print("ok   interleaving changes neither the first failure nor the shrunk one")
 
