@@ -43,9 +43,9 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 		crates/playground/build
 lint-javascript: ## ESLint and TypeScript on the scripts that eslint.config.mjs lists
 	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'npm ci --silent && npm run --silent lint'
-api: ## documentation warnings, and the public API against the released one; API=--write records a release
+api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
 	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
-		cargo doc --workspace --lib --no-deps $(LIBRARIES)
+		cargo doc --workspace --lib --no-deps $(LIBRARIES) --features 'whitewater/command whitewater-raft/serde'
 	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many

@@ -1,38 +1,76 @@
 //! Fails if anything in the released public API is gone or has changed.
 //!
-//! Usage: `api-check [--write] LISTINGS RUSTDOC_JSON_FOLDER`. Each crate has a listing `NAME.txt`. Additions are allowed,
-//! except where the listing says that a set is closed: the variants or fields of an exhaustive type, and the required
-//! items of a trait. `--write` replaces the listings, which is done for a release.
+//! Usage: `api-check [--write RELEASE] LISTINGS RUSTDOC_JSON_FOLDER`. Each release has a folder in `LISTINGS`, with a
+//! listing `NAME.txt` for each crate. Additions are allowed, except where a listing says that a set is closed: the
+//! variants or fields of an exhaustive type, and the required items of a trait. `--write` first records a new release.
 
 #![expect(clippy::print_stdout, reason = "it is a command")]
 
 mod listing;
 
 use crate::listing::Listing;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::path::Path;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::{env, fs};
+use std::{env, fs, io};
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
-    let (write, folders): (Vec<String>, Vec<String>) =
-        env::args().skip(1).partition(|word| word == "--write");
-    let [listings, documents] = &folders[..] else { return Err("expected two folders".into()) };
-    let (mut checked, mut breaks) = (0, 0);
-    for entry in fs::read_dir(listings)? {
-        let entry = entry?;
-        let json = Path::new(documents).join(entry.file_name()).with_extension("json");
-        let current = Listing::from_rustdoc(&json).map_err(|error| format!("{}: {error}", json.display()))?;
-        if !write.is_empty() {
-            fs::write(entry.path(), current.to_string())?;
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let (new_release, listings, documents) = match &arguments[..] {
+        [listings, documents] => (None, Path::new(listings), Path::new(documents)),
+        [flag, release, listings, documents] if flag == "--write" => {
+            (Some(release), Path::new(listings), Path::new(documents))
         }
-        let released = Listing::parse(&fs::read_to_string(entry.path())?);
-        for (path, line) in released.missing_from(&current) {
-            println!("{path}: removed or changed: {line}");
+        _ => return Err("usage: api-check [--write RELEASE] LISTINGS RUSTDOC_JSON_FOLDER".into()),
+    };
+    let current = current_listings(listings, documents)?;
+    if let Some(folder) = new_release.map(|release| listings.join(release)) {
+        // Overwriting a listing would withdraw what that release promised.
+        fs::create_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+        current.iter().try_for_each(|(file, listing)| fs::write(folder.join(file), listing.to_string()))?;
+    }
+    let mut has_passed = !current.is_empty();
+    for release in entries(listings)? {
+        has_passed &= check(&release, &current)?;
+    }
+    Ok(ExitCode::from(u8::from(!has_passed)))
+}
+
+/// Today's API of every crate that any release lists, by the name of its listing.
+fn current_listings(
+    listings: &Path,
+    documents: &Path,
+) -> Result<BTreeMap<OsString, Listing>, Box<dyn Error>> {
+    let mut files = BTreeSet::new();
+    for release in entries(listings)? {
+        files.extend(entries(&release)?.iter().filter_map(|file| file.file_name()).map(OsString::from));
+    }
+    let read = |file: OsString| {
+        let json = documents.join(&file).with_extension("json");
+        let listing = Listing::from_rustdoc(&json).map_err(|error| format!("{}: {error}", json.display()))?;
+        Ok((file, listing))
+    };
+    files.into_iter().map(read).collect()
+}
+
+/// Prints what a release declared and today's API lacks. Returns true if there is nothing.
+fn check(release: &Path, current: &BTreeMap<OsString, Listing>) -> io::Result<bool> {
+    let name = release.file_name().unwrap_or_default().display();
+    let (mut checked, mut breaks) = (0, 0);
+    for (file, listing) in current.iter().filter(|(file, _)| release.join(file).exists()) {
+        let released = Listing::parse(&fs::read_to_string(release.join(file))?);
+        for (path, line) in released.missing_from(listing) {
+            println!("{path}: removed or changed since {name}: {line}");
             breaks += 1;
         }
         checked += released.len();
     }
-    println!("{checked} released declarations, {breaks} removed or changed");
-    Ok(ExitCode::from(u8::from(breaks > 0 || checked == 0)))
+    println!("{name}: {checked} released declarations, {breaks} removed or changed");
+    Ok(breaks == 0 && checked > 0)
+}
+
+fn entries(folder: &Path) -> io::Result<BTreeSet<PathBuf>> {
+    fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect()
 }
