@@ -92,6 +92,26 @@ pub struct KnownFailure {
     pub source: Source,
     /// Why it is accepted. Empty if no reason was given.
     pub reason: String,
+    /// How often it occurred when it was listed. Without this, it accepts any number of runs.
+    pub recorded: Option<Frequency>,
+}
+
+/// How many runs of `whitewater test` had a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Frequency {
+    /// The number of runs with the failure.
+    pub runs: u64,
+    /// The budget of that suite, in steps.
+    pub budget: u64,
+}
+
+impl Frequency {
+    /// Creates a frequency.
+    #[must_use]
+    pub fn new(runs: u64, budget: u64) -> Self {
+        Self { runs, budget }
+    }
 }
 
 impl KnownFailure {
@@ -101,7 +121,12 @@ impl KnownFailure {
     ///
     /// If [`Cause::parse`] fails, or if the project file gives no reason.
     pub fn new(property: &str, cause: &str, reason: &str, source: Source) -> Result<Self, InvalidExemption> {
-        Ok(Self { cause: Cause::parse(property, cause)?, source, reason: checked_reason(reason, source)? })
+        Ok(Self {
+            cause: Cause::parse(property, cause)?,
+            source,
+            reason: checked_reason(reason, source)?,
+            recorded: None,
+        })
     }
 }
 
@@ -173,6 +198,7 @@ pub struct Exemptions {
     waivers: Vec<Waiver>,
     known_failures: Vec<KnownFailure>,
     is_strict: bool,
+    accepts_all: bool,
 }
 
 impl Exemptions {
@@ -186,7 +212,7 @@ impl Exemptions {
         waivers.dedup_by_key(|waiver| waiver.property);
         known_failures.sort();
         known_failures.dedup_by(|a, b| a.cause == b.cause);
-        Self { waivers, known_failures, is_strict: false }
+        Self { waivers, known_failures, is_strict: false, accepts_all: false }
     }
 
     /// The union of two sets.
@@ -196,7 +222,22 @@ impl Exemptions {
             self.waivers.iter().chain(&other.waivers).cloned(),
             self.known_failures.iter().chain(&other.known_failures).cloned(),
         );
-        if self.is_strict || other.is_strict { both.strict() } else { both }
+        let accepts_all = self.accepts_all || other.accepts_all;
+        if self.is_strict || other.is_strict { both.strict() } else { Self { accepts_all, ..both } }
+    }
+
+    /// The same set, in which every cause counts as known, so that a campaign can record them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn accepting_all(self) -> Self {
+        Self { accepts_all: !self.is_strict, ..self }
+    }
+
+    /// Returns true if every cause counts as known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn accepts_all(&self) -> bool {
+        self.accepts_all
     }
 
     /// The same waivers, with known failures turned off. They stay off in any union with this set.
@@ -237,6 +278,13 @@ impl Exemptions {
     /// Returns true if a failure with this cause is known.
     #[must_use]
     pub fn knows(&self, cause: &Cause) -> bool {
+        self.accepts_all || self.lists(cause)
+    }
+
+    /// Returns true if this cause has an entry.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lists(&self, cause: &Cause) -> bool {
         self.known_failures.iter().any(|known| known.cause == *cause)
     }
 }

@@ -60,6 +60,8 @@
 
 pub mod checks;
 pub mod exemptions;
+#[doc(hidden)]
+pub mod exercised;
 pub mod finding;
 pub mod history;
 pub mod linearize;
@@ -79,3 +81,4 @@ mod cause;
 mod checkers;
 mod coverage;
 mod message_name;
+mod quorum_sizes;

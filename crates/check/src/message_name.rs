@@ -11,8 +11,8 @@ use std::sync::OnceLock;
 /// The longest name, in bytes.
 const LONGEST: usize = 32;
 
-/// The names that this process has used, by number.
-static NAMES: [OnceLock<&str>; Number::ALL.len()] = [const { OnceLock::new() }; Number::ALL.len()];
+/// The names that this process has used, by number, each with its standard name.
+static NAMES: [OnceLock<(&str, &str)>; Number::ALL.len()] = [const { OnceLock::new() }; Number::ALL.len()];
 
 /// Declares the numbers of names as an enum. Unlike `u8` it leaves values of its byte free, and `Kind` uses these for its
 /// other variants.
@@ -65,7 +65,10 @@ impl MessageName {
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
         let is_it = |number: &&Number| {
-            let name = NAMES[**number as usize].get_or_init(|| text.to_owned().leak());
+            let (name, _) = NAMES[**number as usize].get_or_init(|| {
+                let name: &str = text.to_owned().leak();
+                (name, standard_name(name).unwrap_or(name))
+            });
             *name == text
         };
         let number = if Self::is_valid(text) { Number::ALL.iter().find(is_it) } else { None };
@@ -75,7 +78,32 @@ impl MessageName {
     /// The text of the name.
     #[must_use]
     pub fn text(self) -> &'static str {
-        NAMES[self.0 as usize].get().copied().unwrap_or_default()
+        NAMES[self.0 as usize].get().map_or("", |names| names.0)
+    }
+
+    /// The name under which the checks know this message.
+    pub(crate) fn standard_text(self) -> &'static str {
+        NAMES[self.0 as usize].get().map_or("", |names| names.1)
+    }
+}
+
+/// Recognises the usual spellings of the messages that the checks know, such as `MsgPreVoteResp`.
+fn standard_name(name: &str) -> Option<&'static str> {
+    let name = name.to_ascii_lowercase();
+    let without = |text: &'_ str, prefixes: &[&str], suffixes: &[&str]| {
+        let text = prefixes.iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
+        suffixes.iter().find_map(|word| text.strip_suffix(word)).unwrap_or(text).to_owned()
+    };
+    let name = without(&name, &["msg", "message", "raft"], &["msg", "message", "rpc"]);
+    let request = without(&name, &[], &["reply", "response", "resp", "res", "result", "ack", "answer"]);
+    let is_reply = request != name;
+    match (without(&request, &["request"], &["request", "req", "args"]).as_str(), is_reply) {
+        ("prevote" | "prerequestvote" | "preelection" | "poll", false) => Some("PreVote"),
+        ("prevote" | "prerequestvote" | "preelection" | "poll", true) => Some("PreVoteReply"),
+        ("timeoutnow" | "triggerleaderelection" | "startleaderelection", false) => Some("TimeoutNow"),
+        ("heartbeat", false) => Some("Heartbeat"),
+        ("heartbeat", true) => Some("HeartbeatReply"),
+        _ => None,
     }
 }
 
@@ -109,6 +137,31 @@ mod tests {
         assert_eq!((late.text(), early.text()), ("Zebra", "Ape"));
         assert!(early < late && Kind::Named(early) < Kind::Named(late));
         assert_eq!(format!("{:?}", Kind::Named(late)), "Named(Zebra)");
+    }
+
+    #[test]
+    fn usual_spellings_have_a_standard_name() {
+        for (standard, spellings) in [
+            (
+                "PreVote",
+                "PreVote RequestPreVote PreVoteRequest MsgPreVote RequestPreVoteArgs PreRequestVote Prevote",
+            ),
+            (
+                "PreVoteReply",
+                "RequestPreVoteResponse MsgPreVoteResp PreVoteResult PreVoteReplyMsg PollResponse",
+            ),
+            ("TimeoutNow", "MsgTimeoutNow TimeoutNowRequest TimeoutNowRPC TriggerLeaderElectionRequest"),
+            ("Heartbeat", "HeartBeat MsgHeartbeat HeartbeatRequest"),
+            ("HeartbeatReply", "MsgHeartbeatResp HeartbeatResponse HeartbeatAck"),
+        ] {
+            spellings.split(' ').for_each(|name| assert_eq!(standard_name(name), Some(standard), "{name}"));
+        }
+        // A follower forwards the first of these to its leader, so it is no order to start an election.
+        for name in ["MsgTransferLeader", "TimeoutNowResponse", "Vote", "Request", "Reply", "PreVoteDenied"] {
+            assert_eq!(standard_name(name), None, "{name}");
+        }
+        let kind = Kind::Named(MessageName::new("RequestPreVote").unwrap());
+        assert_eq!((kind.name(), kind.standard_name()), ("RequestPreVote", "PreVote"));
     }
 
     #[test]

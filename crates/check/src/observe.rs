@@ -182,6 +182,13 @@ impl Kind {
             Self::Named(name) => name.text(),
         }
     }
+
+    /// Like [`Kind::name`], but the usual spellings of `PreVote`, `PreVoteReply`, `TimeoutNow`, `Heartbeat` and
+    /// `HeartbeatReply` give those names. The checks recognise a message by this name.
+    #[must_use]
+    pub fn standard_name(self) -> &'static str {
+        if let Self::Named(name) = self { name.standard_text() } else { self.name() }
+    }
 }
 
 /// The fields of a message that checks, traces and scenario filters use.

@@ -13,14 +13,16 @@ use crate::state::commits::{Commit, News};
 use crate::state::logs::Log;
 use crate::state::observations::Seen;
 use crate::state::quorums::Quorums;
-use crate::types::NodeId;
+use crate::types::{Index, NodeId};
 
-/// Judges a step in which a leader's commit index moved.
+/// Judges a step in which a leader's commit index moved. `held_then` gives the nodes that held an entry when the
+/// step first relied on its commit.
 #[inline]
 pub(crate) fn stepped(
     seen: &Seen,
     logs: &[Log],
     quorums: &Quorums,
+    held_then: impl FnOnce(Index) -> u64,
     replica: &(impl Observe + ?Sized),
     findings: &mut Findings,
 ) {
@@ -32,7 +34,8 @@ pub(crate) fn stepped(
     if seen.before.term == 0 && index <= replica.snapshot().0 {
         return;
     }
-    if commit.news == News::Known || is_on_every_voter(seen.at.node, commit, logs, quorums, replica) {
+    let holders = holders(logs, index, commit.id) & held_then(index);
+    if commit.news == News::Known || is_on_every_voter(seen.at.node, commit, holders, quorums, replica) {
         return;
     }
     findings.report(Property::CommittedByTheRule, seen.at, || {
@@ -48,16 +51,15 @@ pub(crate) fn stepped(
 fn is_on_every_voter(
     leader: NodeId,
     commit: Commit,
-    logs: &[Log],
+    holders: u64,
     quorums: &Quorums,
     replica: &(impl Observe + ?Sized),
 ) -> bool {
-    let holders = holders(logs, commit.index, commit.id);
     let is_known =
         |node| node == leader || replica.progress(node).is_none_or(|peer| peer.match_index >= commit.index);
     quorums.around_step(leader).iter().any(|members| {
         let voters = members.voters | members.outgoing;
-        let nodes = (0..logs.len() as u8).map(NodeId);
+        let nodes = (0..NodeId::MAX as u8).map(NodeId);
         voters != 0 && voters & !holders == 0 && nodes.filter(|node| voters & node.bit() != 0).all(is_known)
     })
 }

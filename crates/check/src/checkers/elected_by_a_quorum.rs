@@ -11,7 +11,7 @@ use crate::property::Property;
 use crate::state::by_term::ByTerm;
 use crate::state::observations::Seen;
 use crate::state::quorums::Quorums;
-use crate::types::{At, NodeId, majority};
+use crate::types::{At, NodeId, Term};
 
 /// The votes that were sent.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +19,8 @@ pub(crate) struct ElectedByAQuorum {
     voters: u32,
     /// For each candidate, by term, the voters that voted for it.
     granted_to: Vec<ByTerm<Granted>>,
+    /// For each candidate and voter, the term of the latest vote and the step that first sent it.
+    first_sent: Vec<(Term, u32)>,
     /// Whether the system shows the content of its vote replies.
     told: bool,
 }
@@ -37,6 +39,8 @@ impl ElectedByAQuorum {
     pub(crate) fn reset(&mut self, voters: u32) {
         self.voters = voters;
         self.told = false;
+        self.first_sent.clear();
+        self.first_sent.resize((voters as usize).pow(2), (0, 0));
         self.granted_to.resize_with(voters as usize, ByTerm::default);
         self.granted_to.iter_mut().for_each(ByTerm::clear);
     }
@@ -53,13 +57,27 @@ impl ElectedByAQuorum {
             let granted = granted.get_or_insert_with(brief.term, Granted::default);
             granted.by |= at.node.bit();
             granted.at = at;
+            let first = &mut self.first_sent[to.slot() * self.voters as usize + at.node.slot()];
+            if first.0 != brief.term {
+                *first = (brief.term, at.step);
+            }
         }
     }
 
-    /// Returns true if the votes of the other nodes are not enough to elect the node in its current term.
-    pub(crate) fn needs_own_vote(&self, seen: &Seen, quorums: &Quorums) -> bool {
-        let node = seen.at.node;
-        self.granted_to[node.slot()].get(seen.now.term).is_none_or(|granted| !quorums.elect(node, granted.by))
+    /// Returns true if the votes of the other nodes are not enough to elect the node in `term`.
+    pub(crate) fn needs_own_vote(&self, at: At, term: Term, quorums: &Quorums) -> bool {
+        let votes =
+            self.granted_to[at.node.slot()].get(term).map(|granted| granted.by & !self.late(at, term));
+        votes.is_none_or(|votes| !quorums.elect(at.node, votes))
+    }
+
+    /// The voters whose votes this step cannot have counted, because they were sent while it waited for a sync.
+    fn late(&self, at: At, term: Term) -> u64 {
+        let row = &self.first_sent[at.node.slot() * self.voters as usize..][..self.voters as usize];
+        row.iter()
+            .enumerate()
+            .map(|(voter, sent)| u64::from(sent.0 == term && sent.1 > at.step) << voter)
+            .sum()
     }
 
     #[inline]
@@ -69,8 +87,9 @@ impl ElectedByAQuorum {
         }
         findings.observe(Property::ElectedByAQuorum);
         let (node, term) = (seen.at.node, seen.now.term);
+        let late = self.late(seen.at, term);
         let granted = self.granted_to[node.slot()].get_or_insert_with(term, Granted::default);
-        let by = granted.by | node.bit();
+        let by = granted.by & !late | node.bit();
         if granted.elected || quorums.elect(node, by) {
             granted.elected = true;
             return;
@@ -78,9 +97,9 @@ impl ElectedByAQuorum {
         let granted = *granted;
         findings.report(Property::ElectedByAQuorum, seen.at, || {
             // The statement is about the candidate, not about the last voter.
-            let votes_at = if granted.by == 0 { seen.at } else { granted.at };
-            let voters = quorums.of(node).weaker_half(by).count_ones();
-            let leads = Statement::NeedsVotes { term, quorum: majority(voters), voters };
+            let votes_at = if granted.by == 0 || late != 0 { seen.at } else { granted.at };
+            let voters = quorums.sizes.half_without_election(quorums.of(node), by).count_ones();
+            let leads = Statement::NeedsVotes { term, quorum: quorums.sizes.election(voters), voters };
             vec![
                 Evidence::about(node, votes_at, Statement::GrantedBy { term, nodes: by }),
                 Evidence::new(seen.at, leads),

@@ -5,6 +5,7 @@
 //! peer. After a step it checks only the peers that sent or received a message in this step. The audit checks all of
 //! them.
 
+use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Observation, Observe, Role};
@@ -129,6 +130,7 @@ impl Monotonicity {
         findings: &mut Findings,
     ) {
         let Some(progress) = replica.progress(peer) else { return };
+        findings.exercise(Check::MatchIndex);
         let (index, next) = (progress.match_index, progress.next_index);
         let matched = &mut self.matched[at.node.slot() * self.voters + peer.slot()];
         if index < matched.index && !self.wiped.iter().any(|&(node, lost)| node == peer && term <= lost) {

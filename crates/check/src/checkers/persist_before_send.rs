@@ -8,6 +8,7 @@
 //! the id of the disk's log when the message is sent, and compares it at the end of the step.
 
 use crate::checkers::one_vote_a_term;
+use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo, Observe};
@@ -79,6 +80,7 @@ impl PersistBeforeSend {
         findings.observe(Property::PersistBeforeSend);
         let node = &mut self.nodes[at.node.slot()];
         if let Some(index) = brief.acknowledged.filter(|&index| index > 0) {
+            findings.exercise(Check::Acknowledgements);
             node.acknowledged.push(Acknowledged {
                 term: brief.term,
                 index,
@@ -94,11 +96,17 @@ impl PersistBeforeSend {
         true
     }
 
+    /// Returns true if the node requested votes in `term`, and its own vote is not durable yet.
+    #[inline]
+    pub(crate) fn has_unsynced_vote(&self, node: NodeId, term: Term) -> bool {
+        self.nodes[node.slot()].unsynced_candidacy == Some(term)
+    }
+
     /// The node became leader of `term`, and needed its own vote for that.
     #[cold]
     pub(crate) fn counted_own_vote(&self, at: At, term: Term, findings: &mut Findings) {
         let node = &self.nodes[at.node.slot()];
-        if node.unsynced_candidacy == Some(term) {
+        if self.has_unsynced_vote(at.node, term) {
             let request = MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() };
             findings.report(Property::PersistBeforeSend, at, || node.evidence(at, at.node, &request));
         }
@@ -152,7 +160,7 @@ impl Sender {
     fn sends_early(&mut self, brief: &MessageInfo, log: &Log) -> bool {
         if brief.kind != Kind::RequestVote {
             return brief.granted == Some(false)
-                || matches!(brief.kind.name(), "PreVote" | "PreVoteReply" | "HeartbeatReply");
+                || matches!(brief.kind.standard_name(), "PreVote" | "PreVoteReply" | "HeartbeatReply");
         }
         self.unsynced_candidacy = Some(brief.term);
         // After losing both the term and entries, the node could reuse the term, and win it with votes that

@@ -6,6 +6,7 @@
 //! latest log with which the node has ever asked. `stays_with_leader` knows which nodes hear a leader.
 
 use crate::checkers::stays_with_leader::StaysWithLeader;
+use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{MessageInfo, Observation, Observe};
@@ -37,8 +38,8 @@ impl PreVoteByTheRule {
 
     /// A node sends a message that the paper does not have. Returns true if it asks for a pre-vote or grants one.
     pub(crate) fn sent(&mut self, at: At, to: NodeId, brief: &MessageInfo) -> bool {
-        let asks = brief.kind.name() == "PreVote";
-        let grants = brief.kind.name() == "PreVoteReply" && brief.granted == Some(true);
+        let asks = brief.kind.standard_name() == "PreVote";
+        let grants = brief.kind.standard_name() == "PreVoteReply" && brief.granted == Some(true);
         if asks {
             self.asking |= at.node.bit();
         } else if grants {
@@ -64,14 +65,16 @@ impl PreVoteByTheRule {
             *asked = asked.filter(|(_, before)| *before >= log).or(Some((at, log)));
         }
         let objection = |to| self.objection(at, now, log, to, hearing);
+        // A grant in this step is judged below, at the time when it was sent.
         let may_grant = asked_by.filter(|from| objection(*from).is_none()).map_or(0, NodeId::bit);
         self.may_grant[at.node.slot()] |= may_grant;
         while let Some(place) = self.granted.iter().position(|(granted, _)| granted.node == at.node) {
-            let (_, to) = self.granted.swap_remove(place);
+            let (sent, to) = self.granted.swap_remove(place);
+            findings.exercise(Check::PreVoteGrants);
             findings.observe(Property::PreVoteByTheRule);
             // A reply in a later step than its request has waited for the disk. It was decided before.
             let decided_before = asked_by != Some(to) && self.may_grant[at.node.slot()] & to.bit() != 0;
-            let objection = self.objection(at, now, log, to, hearing).filter(|_| !decided_before);
+            let objection = self.objection(sent, now, log, to, hearing).filter(|_| !decided_before);
             if let Some(evidence) = objection {
                 findings.report(Property::PreVoteByTheRule, at, || evidence.into());
             }

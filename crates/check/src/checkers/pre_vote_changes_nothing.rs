@@ -59,7 +59,7 @@ impl PreVoteChangesNothing {
         before: &Observation,
         log: &Log,
     ) -> bool {
-        let is_request = kind.name() == REQUEST;
+        let is_request = kind.standard_name() == REQUEST;
         if is_request {
             self.take(at.node);
             self.steps.push(Step { at, from, before: *before, log: end(log), did: None });

@@ -114,7 +114,7 @@ impl StaysWithLeader {
     fn heard(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) {
         let voter = &self.voters[at.node.slot()];
         let leads = matches!(brief.kind, Kind::AppendEntries | Kind::InstallSnapshot)
-            || voter.remembers && voter.has_strict_lease && brief.kind.name() == "Heartbeat";
+            || voter.remembers && voter.has_strict_lease && brief.kind.standard_name() == "Heartbeat";
         if leads && brief.term >= term {
             let voter = &mut self.voters[at.node.slot()];
             (voter.heard, voter.has_replied) = (Some((at, from, brief.term)), false);
@@ -125,7 +125,7 @@ impl StaysWithLeader {
                 .hears(at, term)
                 .filter(|(_, leader, of)| *leader != from && !is_told && brief.term > *of);
             self.voters[at.node.slot()].asked = hears.map(|heard| (from, heard));
-        } else if brief.term == 0 && brief.kind.name() == "TimeoutNow" {
+        } else if brief.term == 0 && brief.kind.standard_name() == "TimeoutNow" {
             // In hashicorp/raft this message has no term, so it applies to the receiver's.
             self.tells(at.node, term);
         }

@@ -4,6 +4,7 @@
 //! The order is a message called `TimeoutNow`. The checker reads what the leader itself knows about the node, so a system
 //! that does not show its progress is not judged.
 
+use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
@@ -37,7 +38,7 @@ impl TransferByTheRule {
 
     /// A node sends a message that the paper does not have. Returns true if it tells `to` to take over.
     pub(crate) fn sent(&mut self, at: At, to: NodeId, kind: Kind) -> bool {
-        let is_order = kind.name() == "TimeoutNow";
+        let is_order = kind.standard_name() == "TimeoutNow";
         if is_order {
             self.orders.push((at.node, to));
         }
@@ -48,7 +49,7 @@ impl TransferByTheRule {
     /// longer counts.
     pub(crate) fn received(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) -> bool {
         // In hashicorp/raft this message has no term, so the receiver cannot tell that it is stale.
-        let is_old = (1..term).contains(&brief.term) && brief.kind.name() == "TimeoutNow";
+        let is_old = (1..term).contains(&brief.term) && brief.kind.standard_name() == "TimeoutNow";
         if is_old {
             self.old.push(OldOrder { node: at.node, term, leader: from, of: brief.term });
         }
@@ -89,6 +90,7 @@ impl TransferByTheRule {
         let (_, to) = self.orders.swap_remove(place);
         let Some(target) = replica.progress(to).filter(|_| now.role == Role::Leader) else { return };
         findings.observe(Property::TransferByTheRule);
+        findings.exercise(Check::TimeoutNow);
         if target.match_index < now.last_index {
             findings.report(Property::TransferByTheRule, at, || {
                 let ends = Statement::LeadsWithLog { term: now.term, last: now.last_index };

@@ -2,7 +2,8 @@
 //!
 //! A node's claims are checked at the end of their step, when its commit index and configuration are visible.
 
-use crate::checkers::extensions::acknowledged_changes::AcknowledgedChanges;
+use crate::checkers::commit_durability::holders;
+use crate::checkers::extensions::acknowledged_changes::{AcknowledgedChanges, DurableEntry};
 use crate::checkers::extensions::completed_transfers::{CompletedTransfers, TransferClaim};
 use crate::checkers::extensions::configuration_use::Lineage;
 use crate::checkers::extensions::configurations::{Configurations, Placed};
@@ -10,10 +11,12 @@ use crate::checkers::extensions::pre_vote_quorum::PreVoteQuorum;
 use crate::checkers::extensions::read_quorum::ReadQuorum;
 use crate::checkers::extensions::snapshot_chunks::{Assembly, Chunk};
 use crate::checks::Checks;
+use crate::exercised::Check;
 use crate::finding::statement::Statement;
 use crate::membership::Membership;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::property::Property;
+use crate::state::logs::Change;
 use crate::state::observations::Seen;
 use crate::types::{At, Command, Entry, Index, NodeId, Term};
 use std::hash::Hasher;
@@ -39,7 +42,7 @@ pub(super) struct Extensions {
 
 #[derive(Clone, Copy, Debug)]
 enum Claim {
-    Change(Membership),
+    Change(Membership, DurableEntry),
     Transfer(NodeId, TransferClaim),
     Read { command: Command, has_lease: bool },
     FollowerRead(Command),
@@ -59,6 +62,11 @@ impl Extensions {
         (self.follows_messages, self.read_index, self.leases, self.misconfigured) = (false, 0, 0, 0);
     }
 
+    /// Returns true if no log has shown a configuration entry. The system may store them in its own format.
+    pub(super) fn has_opaque_configurations(&self) -> bool {
+        self.configurations.is_empty()
+    }
+
     pub(super) fn crashed(&mut self, node: NodeId) {
         self.assemblies[node.slot()].clear();
         self.transfers.crashed(node);
@@ -68,7 +76,7 @@ impl Extensions {
 
     #[inline(never)]
     pub(super) fn sent_named(&mut self, at: At, to: NodeId, kind: Kind) {
-        match kind.name() {
+        match kind.standard_name() {
             "PreVote" => self.pre_votes.requested(at),
             "TimeoutNow" => self.reads.sent_timeout_now(at, to),
             _ => {}
@@ -77,7 +85,7 @@ impl Extensions {
 
     #[inline(never)]
     pub(super) fn received_named(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) {
-        match brief.kind.name() {
+        match brief.kind.standard_name() {
             "PreVoteReply" => self.pre_votes.replied(at, from, brief, term),
             "TimeoutNow" => self.pre_votes.mark_target(at.node),
             _ => {}
@@ -90,7 +98,7 @@ impl Extensions {
         // A new leader can be heard before the step of its election ends, or crash in that step.
         if self.transfers.is_open()
             && (matches!(brief.kind, Kind::AppendEntries | Kind::InstallSnapshot)
-                || brief.kind.name() == "Heartbeat")
+                || brief.kind.standard_name() == "Heartbeat")
         {
             self.transfers.leads(from, brief.term);
         }
@@ -171,7 +179,11 @@ impl Checks {
 
     /// The node reports that the change to `members` is complete.
     pub fn change_acknowledged(&mut self, at: At, members: Membership) {
-        self.claim(at, Claim::Change(members));
+        let count = |(index, id)| DurableEntry { index, holders: holders(&self.logs, index, id) };
+        let entries = self.extensions.configurations.entries_with(members).map(count);
+        // Other logs may hold equal entries that were never committed.
+        let durable = entries.max_by_key(|entry| (self.quorums.any(entry.holders), entry.index));
+        self.claim(at, Claim::Change(members, durable.unwrap_or_default()));
     }
 
     /// The node is asked to transfer leadership.
@@ -193,6 +205,7 @@ impl Checks {
 
     /// The node stores chunk `number` of `count` of the snapshot up to `index`. Chunk 1 starts a new file.
     pub fn stored_chunk(&mut self, at: At, index: Index, number: u32, count: u32) {
+        self.findings.exercise(Check::SnapshotChunks);
         self.extensions.assemblies[at.node.slot()].store(Chunk { at, index, number, count });
         self.extensions.follows_messages = true;
     }
@@ -219,12 +232,19 @@ impl Checks {
         let lineage = |log| Lineage { all: &extensions.configurations, log, initial: quorums.founders };
         for (at, claim) in extensions.claims.extract_if(.., |(at, _)| at.node == node) {
             match claim {
-                Claim::Change(members) => {
+                Claim::Change(members, durable) => {
                     // A system that stores configurations in its own format shows only the one that it uses.
                     let is_opaque = extensions.configurations.is_empty()
                         && replica.membership().is_none_or(|used| used != quorums.founders);
                     if quorums.change && !is_opaque {
-                        extensions.changes.acknowledged(at, members, &lineage(self.commits.log()), findings);
+                        let committed = lineage(self.commits.log());
+                        extensions.changes.acknowledged(
+                            at,
+                            (members, durable),
+                            &committed,
+                            quorums,
+                            findings,
+                        );
                     }
                 }
                 Claim::Transfer(to, claim) => extensions.transfers.ended(at, to, claim, now, findings),
@@ -232,7 +252,7 @@ impl Checks {
                     if let Some(read) =
                         self.history.get(command).filter(|_| !has_lease || replica.has_strict_lease())
                     {
-                        extensions.reads.served(at, &read, quorums.of(node), has_lease, findings);
+                        extensions.reads.served(at, &read, quorums, has_lease, findings);
                     }
                 }
                 Claim::FollowerRead(command) => {
@@ -286,7 +306,7 @@ impl Checks {
     pub(super) fn follow_configurations(
         &mut self,
         seen: &Seen,
-        before: Membership,
+        (before, was_truncating): (Membership, bool),
         replica: &(impl Observe + ?Sized),
     ) {
         let Self { extensions, quorums, findings, .. } = self;
@@ -319,6 +339,12 @@ impl Checks {
         // A configuration may take effect one step after it is applied.
         let index = covered.max(seen.before.last_applied.min(seen.now.last_applied));
         let lineage = Lineage { all: &extensions.configurations, log, initial };
+        // `member_changes` checks this in a log without a snapshot.
+        let has_truncated =
+            seen.change.is_some_and(Change::removed) || self.member_changes.is_truncating(at.node);
+        if covered > 0 && members != before && is_running && !has_truncated && !was_truncating {
+            lineage.switched(at, seen.before.last_applied, (before, members), findings);
+        }
         // A node may persist a snapshot first, and adopt its state and configuration after the fsync.
         // Until then it keeps its own, which it may have adopted in a step that changed nothing else.
         let keeps_own = || members == before || is_running && extensions.configurations.contains(members);

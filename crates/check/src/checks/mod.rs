@@ -7,6 +7,7 @@
 //! The *life* of a node lasts from a start of its process to the next crash.
 
 mod audit;
+mod effects;
 mod extensions;
 mod features;
 mod results;
@@ -33,9 +34,11 @@ use crate::checkers::one_vote_a_term::OneVoteATerm;
 use crate::checkers::persist_before_send::PersistBeforeSend;
 use crate::checkers::state_machine_safety::{Applied, StateMachineSafety};
 use crate::checkers::terms_go_up::TermsGoUp;
+use crate::checks::effects::CommitEffects;
 use crate::checks::extensions::Extensions;
 use crate::checks::features::Features;
 use crate::coverage::Coverage;
+use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::Statement;
 use crate::history::{Effect, History, Told};
@@ -63,6 +66,7 @@ pub struct Checks {
     linearizability: Linearizability,
     elected_by_a_quorum: ElectedByAQuorum,
     commit_durability: CommitDurability,
+    effects: CommitEffects,
     one_vote_a_term: OneVoteATerm,
     terms_go_up: TermsGoUp,
     persist_before_send: PersistBeforeSend,
@@ -115,6 +119,7 @@ impl Checks {
         self.linearizability.reset();
         self.elected_by_a_quorum.reset(voters);
         self.commit_durability.reset();
+        self.effects.reset();
         self.one_vote_a_term.reset(nodes);
         self.terms_go_up.reset(nodes);
         self.persist_before_send.reset(nodes);
@@ -159,7 +164,13 @@ impl Checks {
         }
         self.monotonicity.touch(at.node, to);
         match brief.kind {
-            Kind::AppendEntries => self.coverage.entries_sent(brief, log.memory.last_index()),
+            Kind::AppendEntries => {
+                self.coverage.entries_sent(brief, log.memory.last_index());
+                // The node acts as leader now, even if it syncs its vote before the step ends.
+                if self.persist_before_send.has_unsynced_vote(at.node, brief.term) {
+                    self.judge_own_vote(at, brief.term);
+                }
+            }
             Kind::RequestVote | Kind::RequestVoteReply => self.sent_in_election(at, to, brief),
             Kind::Named(_) => {
                 self.features.sent(at, to, brief);
@@ -174,6 +185,7 @@ impl Checks {
     fn sent_in_election(&mut self, at: At, to: NodeId, brief: &MessageInfo) {
         self.elected_by_a_quorum.sent(at, to, brief);
         if brief.kind == Kind::RequestVoteReply && brief.granted == Some(true) {
+            self.findings.exercise(Check::Votes);
             self.features.stays_with_leader.votes(at, to, &mut self.findings);
             self.end_backing(at, to, brief.term);
         }
@@ -184,6 +196,14 @@ impl Checks {
         }
         let leader = || self.election_safety.leader_of(brief.term);
         self.one_vote_a_term.sent(at, to, brief, leader, &mut self.findings);
+    }
+
+    /// The node leads `term`. If it needed its own vote for that, the vote must be durable.
+    #[cold]
+    fn judge_own_vote(&mut self, at: At, term: Term) {
+        if self.elected_by_a_quorum.needs_own_vote(at, term, &self.quorums) {
+            self.persist_before_send.counted_own_vote(at, term, &mut self.findings);
+        }
     }
 
     /// Returns true if a candidate is not a voter in its own configuration, and has not persisted a vote for
@@ -296,6 +316,7 @@ impl Checks {
         let last = self.state_machine_safety.last_index();
         self.linearizability.answered(&recorded, last, &self.history, &mut self.findings);
         self.fresh_reads.answered(&recorded, &mut self.findings);
+        self.judge_unapplied_reply(command);
         if let Some(index) = recorded.completed().filter(|&index| index <= last) {
             self.history.complete(index);
             self.acknowledged.answered(at, command, index);
@@ -449,7 +470,7 @@ impl Checks {
     #[inline]
     fn judge_look(&mut self, seen: &Seen, replica: &(impl Observe + ?Sized)) {
         if self.quorums.change {
-            let before = self.quorums.of(seen.at.node);
+            let before = (self.quorums.of(seen.at.node), self.member_changes.is_truncating(seen.at.node));
             self.follow_members(seen, replica);
             self.follow_configurations(seen, before, replica);
         }
@@ -460,11 +481,12 @@ impl Checks {
         self.leader_completeness.stepped(seen, &self.nodes, &self.logs, findings);
         self.elected_by_a_quorum.stepped(seen, &self.quorums, findings);
         self.commit_durability.stepped(seen, &self.logs, &mut self.quorums, findings);
-        committed_by_the_rule::stepped(seen, &self.logs, &self.quorums, replica, findings);
-        if seen.elected() && self.elected_by_a_quorum.needs_own_vote(seen, &self.quorums) {
-            self.persist_before_send.counted_own_vote(seen.at, seen.now.term, findings);
+        let held_then = |index| self.effects.holders_in_step(seen.at, index);
+        committed_by_the_rule::stepped(seen, &self.logs, &self.quorums, held_then, replica, findings);
+        if seen.elected() {
+            self.judge_own_vote(seen.at, seen.now.term);
         }
-        self.monotonicity.stepped(seen, replica, findings);
+        self.monotonicity.stepped(seen, replica, &mut self.findings);
         let others = self.nodes.leaders & !seen.at.node.bit();
         self.coverage.stepped(seen, others, replica);
         if (seen.now.role, seen.now.term) != (seen.before.role, seen.before.term) {
@@ -476,6 +498,7 @@ impl Checks {
     /// Runs the checkers of messages and peers, which are needed even if the observation shows nothing new.
     #[inline(always)]
     fn end_of_step(&mut self, at: At, now: &Observation, replica: &(impl Observe + ?Sized)) {
+        self.judge_pending_effects(at.node);
         let findings = &mut self.findings;
         if self.persist_before_send.has_spoken(at.node) {
             self.persist_before_send.stepped(at, &self.logs[at.node.slot()], replica, findings);

@@ -3,6 +3,7 @@
 use crate::checkers::linearizability::call;
 use crate::checkers::state_machine_safety::Applied;
 use crate::checks::{Checks, FirstApplied};
+use crate::exercised::{Check, Exercised};
 use crate::finding::Findings;
 use crate::history::History;
 use crate::linearize::{Judgement, judge};
@@ -58,6 +59,21 @@ impl Checks {
     #[must_use]
     pub fn observed(&self, property: Property) -> bool {
         self.findings.observed(property)
+    }
+
+    /// The optional checks that got their input in this run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exercised(&self) -> Exercised {
+        use Check::{Configurations, LeaderStickiness, LocalReads, PreVoteRequests, StepDown};
+        let mut exercised = self.findings.exercised;
+        // Each of these runs whenever its property is observed.
+        let whole = [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
+        whole
+            .into_iter()
+            .filter(|check| self.observed(check.property()))
+            .for_each(|check| exercised.insert(check));
+        exercised
     }
 
     /// The markers that were counted so far.

@@ -6,6 +6,7 @@
 //! Machine Safety judges the state in the snapshot.
 
 use crate::checks::Checks;
+use crate::exercised::Check;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::Observe;
 use crate::property::Property;
@@ -47,6 +48,7 @@ impl Checks {
 
     /// The node writes a snapshot with this state. `index` is the last index that the snapshot claims to cover.
     pub fn wrote_snapshot(&mut self, at: At, index: Index, state: State) {
+        self.findings.exercise(Check::Snapshots);
         self.state_machine_safety.snapshot(
             at,
             Statement::WritesSnapshot { index },

@@ -5,7 +5,7 @@ use crate::checks::Checks;
 use crate::exemptions::Exemptions;
 use crate::finding::Finding;
 use crate::finding::statement::{Changed, Evidence};
-use crate::membership::Membership;
+use crate::membership::{Membership, QuorumSizes};
 use crate::observe::{Observation, Observe};
 use crate::property::Property;
 use crate::state::commits::{Commit, News};
@@ -21,6 +21,7 @@ impl Checks {
     /// Applies waivers and known failures until the next reset.
     pub fn exempt(&mut self, exemptions: &Exemptions) {
         exemptions.waived().for_each(|property| self.waive(&[property]));
+        self.findings.triage.accepts_all = exemptions.accepts_all();
         self.findings
             .triage
             .known
@@ -31,6 +32,17 @@ impl Checks {
     /// machines. The replicas show the configuration that they use, with [`Observe::membership`].
     pub fn begin_with(&mut self, founders: Membership) {
         self.quorums.begin_with(founders);
+    }
+
+    /// Judges elections, commits and reads by these sizes in place of majorities, until the next reset.
+    pub fn use_quorum_sizes(&mut self, sizes: &QuorumSizes) {
+        self.quorums.sizes = *sizes;
+    }
+
+    /// The sizes that [`Checks::use_quorum_sizes`] set.
+    #[must_use]
+    pub fn quorum_sizes(&self) -> &QuorumSizes {
+        &self.quorums.sizes
     }
 
     /// The configuration that a node used at the last observation. All nodes vote in a cluster that never changes.

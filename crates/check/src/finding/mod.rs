@@ -8,6 +8,7 @@ pub mod statement;
 mod triage;
 
 use crate::cause::Cause;
+use crate::exercised::{Check, Exercised};
 use crate::finding::statement::Evidence;
 use crate::finding::triage::Triage;
 use crate::property::{Class, Property};
@@ -58,6 +59,7 @@ pub struct Findings {
     /// The facts of each finding as values, if the checker reported values.
     evidence: Vec<(Property, Vec<Evidence>)>,
     observed: u32,
+    pub(crate) exercised: Exercised,
     /// The properties that are not checked.
     waived: u32,
     pub(crate) triage: Triage,
@@ -125,6 +127,12 @@ impl Findings {
         self.observed |= property.bit();
     }
 
+    /// Records that a check got its input.
+    #[inline]
+    pub(crate) fn exercise(&mut self, check: Check) {
+        self.exercised.insert(check);
+    }
+
     /// Ignores every violation of these properties from now on, until [`Findings::clear`].
     pub(crate) fn waive(&mut self, properties: &[Property]) {
         self.waived = properties.iter().fold(self.waived, |waived, property| waived | property.bit());
@@ -136,7 +144,7 @@ impl Findings {
         self.outcome = None;
         self.early.clear();
         self.evidence.clear();
-        self.observed = 0;
+        (self.observed, self.exercised) = (0, Exercised::default());
         self.waived = 0;
     }
 

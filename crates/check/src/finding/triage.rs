@@ -14,6 +14,7 @@ use std::mem::{Discriminant, discriminant};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Triage {
     pub(crate) known: Vec<Cause>,
+    pub(crate) accepts_all: bool,
     /// For each node, the step and the kind of the last message that it received.
     received: Vec<Option<(u32, Kind)>>,
     seen: Vec<Seen>,
@@ -34,6 +35,7 @@ type Shape = (Discriminant<Statement>, &'static str);
 impl Triage {
     pub(crate) fn reset(&mut self, nodes: usize) {
         self.known.clear();
+        self.accepts_all = false;
         self.seen.clear();
         self.received.clear();
         self.received.resize(nodes, None);
@@ -66,7 +68,7 @@ impl Triage {
             text.extend(self.seen.first().map(|first| format!(" after {}", first.cause.property().name())));
         }
         let cause = Cause::new(property, &text);
-        let is_known = self.known.contains(&cause);
+        let is_known = self.accepts_all || self.known.contains(&cause);
         self.seen.push(Seen { cause, shapes: shapes().collect(), trigger, is_known });
         is_known
     }

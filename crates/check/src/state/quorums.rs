@@ -3,7 +3,7 @@
 //! Nodes may hold different configurations while the cluster changes its members. What a node decides is judged by the
 //! configuration that is in force there (§6). In a cluster that never changes, this is always the same one.
 
-use crate::membership::Membership;
+use crate::membership::{Membership, QuorumSizes};
 use crate::types::{Index, NodeId};
 
 /// The configurations that are in force.
@@ -11,6 +11,7 @@ use crate::types::{Index, NodeId};
 pub(crate) struct Quorums {
     /// Whether the members of the cluster may change.
     pub(crate) change: bool,
+    pub(crate) sizes: QuorumSizes,
     /// The configuration in which the last commit was counted.
     latest: Membership,
     /// The last configuration in the committed log. If later ones are lost, it decides again.
@@ -31,7 +32,7 @@ pub(crate) struct Quorums {
 impl Quorums {
     /// All nodes vote, and this never changes.
     pub(crate) fn reset(&mut self, nodes: u32) {
-        self.change = false;
+        (self.change, self.sizes) = (false, QuorumSizes::default());
         self.latest = Membership::of_first(nodes);
         (self.settled, self.previous) = (self.latest, Membership::default());
         self.in_force.clear();
@@ -58,6 +59,13 @@ impl Quorums {
         }
     }
 
+    /// A node whose log ends at `last_index` uses this configuration, which may have no entry.
+    pub(crate) fn learn_used(&mut self, last_index: Index, members: Membership) {
+        if self.known.iter().all(|known| known.1 != members) {
+            self.learn(last_index, members);
+        }
+    }
+
     /// This configuration is committed.
     pub(crate) fn settle(&mut self, index: Index, members: Membership) {
         (self.previous, self.settled) = (self.settled, members);
@@ -76,7 +84,7 @@ impl Quorums {
     /// Returns true if these votes elect the node.
     #[inline]
     pub(crate) fn elect(&self, node: NodeId, votes: u64) -> bool {
-        self.in_force[node.slot()].iter().any(|members| members.has_quorum(votes))
+        self.in_force[node.slot()].iter().any(|members| self.sizes.elects(*members, votes))
     }
 
     /// The node's configurations after and before its last observed step.
@@ -93,7 +101,7 @@ impl Quorums {
     /// the same configuration.
     #[inline]
     pub(crate) fn commit(&mut self, node: NodeId, leads: bool, holders: u64) -> bool {
-        if self.change { self.finds(node, leads, holders) } else { self.latest.has_quorum(holders) }
+        if self.change { self.finds(node, leads, holders) } else { self.sizes.commits(self.latest, holders) }
     }
 
     /// A leader counts by its own configuration. If a follower is the first to show a commit, its leader has counted, and
@@ -111,7 +119,7 @@ impl Quorums {
             .chain(self.in_force.iter().flatten())
             .filter(|_| !leads);
         let mut all = self.in_force[node.slot()].iter().chain(others).chain([&self.settled]);
-        let counted = all.find(|members| members.has_quorum(holders)).copied();
+        let counted = all.find(|members| self.sizes.commits(**members, holders)).copied();
         self.latest = counted.unwrap_or(self.latest);
         counted.is_some()
     }
@@ -124,7 +132,7 @@ impl Quorums {
             && self.previous.voters | self.previous.outgoing == node.bit()
             && self.settled.outgoing == 0
             && holders & node.bit() != 0
-            && !self.settled.has_quorum(!node.bit());
+            && !self.sizes.elects(self.settled, !node.bit());
         if is_safe {
             self.latest = self.previous;
         }
@@ -134,29 +142,35 @@ impl Quorums {
     /// Returns true if what these nodes hold is still durable, after it was committed.
     #[inline]
     pub(crate) fn keep(&self, holders: u64) -> bool {
-        self.latest.has_quorum(holders)
+        self.sizes.commits(self.latest, holders)
             || self.change
-                && (self.settled.has_quorum(holders)
-                    || self.latest.has_quorum(holders | !self.settled.everybody()))
+                && (self.sizes.commits(self.settled, holders)
+                    || self.sizes.commits(self.latest, holders | !self.settled.everybody()))
     }
 
     /// Returns true if these nodes are a quorum in any configuration so far.
+    #[inline]
     pub(crate) fn any(&self, nodes: u64) -> bool {
-        self.keep(nodes) || self.known.iter().any(|(_, members)| members.has_quorum(nodes))
+        self.keep(nodes) || self.known.iter().any(|(_, members)| self.sizes.commits(*members, nodes))
+    }
+
+    /// Returns true if these nodes are a quorum in a configuration that some node uses, or used before its last step.
+    pub(crate) fn any_in_force(&self, nodes: u64) -> bool {
+        self.in_force.iter().flatten().any(|members| self.sizes.commits(*members, nodes))
     }
 
     /// For a statement about nodes that are no quorum: how many of them count, and of how many.
     pub(crate) fn share(&self, nodes: u64) -> (usize, usize) {
-        share(self.latest, nodes)
+        self.share_in(self.latest, nodes)
     }
 
     /// Like [`Quorums::share`], but in the node's own configuration if it counted as leader.
     pub(crate) fn share_at(&self, node: NodeId, leads: bool, nodes: u64) -> (usize, usize) {
-        share(if leads { self.of(node) } else { self.latest }, nodes)
+        self.share_in(if leads { self.of(node) } else { self.latest }, nodes)
     }
-}
 
-fn share(members: Membership, nodes: u64) -> (usize, usize) {
-    let half = members.weaker_half(nodes);
-    ((nodes & half).count_ones() as usize, half.count_ones() as usize)
+    fn share_in(&self, members: Membership, nodes: u64) -> (usize, usize) {
+        let half = self.sizes.half_without_commit(members, nodes);
+        ((nodes & half).count_ones() as usize, half.count_ones() as usize)
+    }
 }

@@ -2,6 +2,7 @@
 
 use crate::checkers::commit_durability::holders;
 use crate::checkers::extensions::configuration_use::Lineage;
+use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::membership::Membership;
@@ -20,6 +21,13 @@ pub(crate) struct AcknowledgedChanges {
     highest: Option<(Index, Evidence)>,
 }
 
+/// A configuration entry, and the set of nodes on which it is durable. The default stands for none.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct DurableEntry {
+    pub(crate) index: Index,
+    pub(crate) holders: u64,
+}
+
 impl AcknowledgedChanges {
     pub(crate) fn reset(&mut self) {
         self.requests.clear();
@@ -36,18 +44,29 @@ impl AcknowledgedChanges {
         Some(self.requests.swap_remove(place).2)
     }
 
+    /// `durable` is the latest entry with this configuration at the moment of the acknowledgement.
     pub(crate) fn acknowledged(
         &mut self,
         at: At,
-        members: Membership,
+        (members, durable): (Membership, DurableEntry),
         committed: &Lineage<'_>,
+        quorums: &Quorums,
         findings: &mut Findings,
     ) {
         findings.observe(Property::AcknowledgedMeansKept);
+        findings.exercise(Check::AcknowledgedChanges);
         // An equal configuration that was superseded before the request does not count.
         let applied = self.take_request(at.node, members).unwrap_or(0);
         let claim = Evidence::new(at, Statement::AcknowledgedMembers { members });
         if let Some((index, _)) = committed.since(applied).find(|placed| placed.1 == members) {
+            // The step may have synced the entry only after it acknowledged the change.
+            let is_durable = |index| index == 0 || index <= durable.index && quorums.any(durable.holders);
+            if !committed.since(applied).any(|placed| placed.1 == members && is_durable(placed.0)) {
+                let (disks, nodes) = quorums.share(if index == durable.index { durable.holders } else { 0 });
+                findings.report(Property::AcknowledgedMeansKept, at, || {
+                    vec![claim, Evidence::new(at, Statement::DurableOn { index, disks, nodes })]
+                });
+            }
             if index > self.highest.map_or(0, |highest| highest.0) {
                 self.highest = Some((index, claim));
             }

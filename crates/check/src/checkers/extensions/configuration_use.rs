@@ -60,6 +60,24 @@ impl Lineage<'_> {
             || self.all.is_empty() && members.voters != 0
     }
 
+    /// A node that had applied its log up to `applied` replaced the configuration `before`, and removed no entry.
+    pub(crate) fn switched(
+        &self,
+        at: At,
+        applied: Index,
+        (before, members): (Membership, Membership),
+        findings: &mut Findings,
+    ) {
+        // Of several equal entries, the node may have used the earliest.
+        let Some((index, _)) = self.since(applied).filter(|placed| placed.1 == before).last() else { return };
+        let is_later = self.all.after(self.log, index).any(|placed| placed.1 == members);
+        if !is_later && self.since(applied).any(|placed| placed.1 == members) {
+            findings.report(Property::MembersFromLog, at, || {
+                vec![Evidence::new(at, Statement::ReturnsToMembers { members, from: before, index })]
+            });
+        }
+    }
+
     /// Reports that `wrong` contradicts the configuration as of `index`.
     pub(crate) fn report(&self, at: At, index: Index, wrong: Statement, findings: &mut Findings) {
         let right = Statement::MembersAt { members: self.at(index).1, index };

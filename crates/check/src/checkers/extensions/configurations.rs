@@ -45,6 +45,11 @@ impl Configurations {
         self.entries.iter().any(|entry| entry.2 == members)
     }
 
+    /// The entries with this configuration in any log, latest first, each with its prefix id.
+    pub(crate) fn entries_with(&self, members: Membership) -> impl Iterator<Item = (Index, Id)> {
+        self.entries.iter().rev().filter(move |entry| entry.2 == members).map(|entry| (entry.0, entry.1))
+    }
+
     /// The last configuration entry of `log` at or before `index`.
     pub(crate) fn at(&self, log: &Prefixes, index: Index) -> Option<Placed> {
         in_log(&self.entries[..self.count_up_to(index)], log).next_back()

@@ -66,7 +66,7 @@ impl PreVoteQuorum {
     #[cold]
     pub(crate) fn received_higher_term(&mut self, node: NodeId, message: &MessageInfo) {
         // These may carry a term that no node has entered.
-        let is_proposed = match message.kind.name() {
+        let is_proposed = match message.kind.standard_name() {
             "PreVote" => true,
             "PreVoteReply" => message.granted == Some(true),
             _ => false,

@@ -5,6 +5,7 @@
 //! is a confirmation, and any message from the leader binds a peer for the min election timeout, or until
 //! that peer votes in a later term. A follower or learner needs the same confirmations, relayed by any nodes.
 
+use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::history::Recorded;
@@ -114,6 +115,7 @@ impl ReadQuorum {
         findings: &mut Findings,
     ) {
         let Recorded { command, operation, invoked, .. } = *read;
+        findings.exercise(Check::ReadConfirmation);
         let nodes = self.sources(at.node, invoked.step);
         let is_source = |node: &NodeId| nodes & node.bit() != 0;
         let current = (0..self.nodes.len() as u8).map(NodeId).filter(is_source).map(|node| quorums.of(node));
@@ -122,7 +124,7 @@ impl ReadQuorum {
         let mut used = current.chain(earlier).filter(|members| members.voters != 0);
         let members = used.clone().next().unwrap_or(quorums.founders);
         // Any source may have counted, and may have left joint consensus in a step that is not observed yet.
-        if used.any(|members| blocks_elections(Membership { outgoing: 0, ..members }, nodes)) {
+        if used.any(|members| quorums.sizes.blocks_elections(Membership { outgoing: 0, ..members }, nodes)) {
             return;
         }
         findings.report(Property::FreshReads, at, || {
@@ -144,12 +146,12 @@ impl ReadQuorum {
         found
     }
 
-    /// A leader that uses `members` served a read.
+    /// A leader served a read.
     pub(crate) fn served(
         &self,
         at: At,
         read: &Recorded,
-        members: Membership,
+        quorums: &Quorums,
         has_lease: bool,
         findings: &mut Findings,
     ) {
@@ -159,6 +161,8 @@ impl ReadQuorum {
         if elected > invoked.step {
             return;
         }
+        findings.exercise(if has_lease { Check::LeaseExpiry } else { Check::ReadConfirmation });
+        let members = quorums.of(at.node);
         let voided = timeout_now.filter(|(sent, _)| has_lease && sent.step <= invoked.step);
         let is_leased = has_lease && voided.is_none();
         let counts =
@@ -171,8 +175,9 @@ impl ReadQuorum {
         // A lease outlives the configuration that granted it. The factor allows for a change of the clock rate.
         let since = invoked.time.saturating_sub(if is_leased { timeout.saturating_mul(2) } else { 0 });
         let mut earlier = self.retired.iter().rev().take_while(|(until, _)| until.time >= since);
-        if blocks_elections(members, nodes)
-            || earlier.any(|(until, old)| until.node == at.node && blocks_elections(*old, nodes))
+        if quorums.sizes.blocks_elections(members, nodes)
+            || earlier
+                .any(|(until, old)| until.node == at.node && quorums.sizes.blocks_elections(*old, nodes))
         {
             return;
         }
@@ -187,9 +192,4 @@ impl ReadQuorum {
         };
         findings.report(Property::FreshReads, at, || vec![first, Evidence::new(at, served)]);
     }
-}
-
-/// Returns true if every majority includes one of `nodes`. Half of an even number of voters is enough.
-fn blocks_elections(members: Membership, nodes: u64) -> bool {
-    [members.voters, members.outgoing].iter().all(|half| 2 * (half & nodes).count_ones() >= half.count_ones())
 }
