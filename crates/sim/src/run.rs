@@ -5,11 +5,11 @@ use crate::environment::{Environment, MOST_ENTRIES};
 use crate::explore::{Bounds, Exploration, Explorer, Grain};
 use crate::interleave::Interleaver;
 use crate::net::payloads::Payloads;
-use crate::plan::Plan;
+use crate::plan::{Expect, Plan};
 use crate::record::admin_requests::Orders;
 use crate::record::trace::Keep;
 use crate::replica::{Message, System, Unsupported};
-use crate::verdict::Verdict;
+use crate::verdict::{Settling, Verdict};
 use crate::world::World;
 use crate::world::expectations::never_ended;
 use crate::world::failures::{Failures, expects_violation};
@@ -21,6 +21,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use whitewater_check::exemptions::{Cause, Exemptions};
+use whitewater_check::exercised::{Check, Exercised};
 use whitewater_check::finding::{Finding, Findings};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
@@ -182,6 +183,12 @@ pub trait Runner {
         Vec::new()
     }
 
+    /// The optional checks that got their input in the last run. `None` by default, which means unknown.
+    #[doc(hidden)]
+    fn exercised(&self) -> Option<Exercised> {
+        None
+    }
+
     /// Counts of the administrative requests in the last run. All zero by default.
     fn orders(&self) -> Orders {
         Orders::default()
@@ -205,6 +212,7 @@ pub struct Simulation<S: System> {
     pulse: Option<Arc<Pulse>>,
     exemptions: Exemptions,
     causes: Vec<Cause>,
+    exercised: Exercised,
 }
 
 /// The former name of [`Simulation`].
@@ -215,7 +223,13 @@ impl<S: System> Simulation<S> {
     /// Creates a runner.
     #[must_use]
     pub fn new() -> Self {
-        Self { memory: None, pulse: None, exemptions: Exemptions::default(), causes: Vec::new() }
+        Self {
+            memory: None,
+            pulse: None,
+            exemptions: Exemptions::default(),
+            causes: Vec::new(),
+            exercised: Exercised::default(),
+        }
     }
 }
 
@@ -274,6 +288,10 @@ impl<S: System> Runner for Simulation<S> {
         self.causes.clone()
     }
 
+    fn exercised(&self) -> Option<Exercised> {
+        Some(self.exercised)
+    }
+
     fn orders(&self) -> Orders {
         self.memory.as_ref().map_or_else(Orders::default, |(environment, _)| environment.tally.orders)
     }
@@ -304,6 +322,12 @@ impl<S: System> Simulation<S> {
         world.environment.checked = settings.checks || waits_for_marker;
         world.environment.checks.waive(S::waives());
         world.environment.checks.exempt(exemptions);
+        // A scenario that demonstrates a later consequence of an early reply must be allowed to reach it.
+        if expects_violation(&world.plan)
+            && !world.plan.expect.contains(&Expect::Violates(Property::AcknowledgedMeansKept))
+        {
+            world.environment.checks.ignore_replies();
+        }
         world.environment.trace.reset(settings.keep);
         let wants_contents = spectator.as_ref().is_some_and(|spectator| spectator.wants_contents());
         world.environment.contents.reset(wants_contents && settings.keep == Keep::All);
@@ -319,7 +343,10 @@ impl<S: System> Simulation<S> {
             Err(panic) => Some(world.panicked(panic)),
         };
         let (verdict, causes) = world.verdict(panicked, settings, exemptions);
-        self.causes = causes;
+        (self.causes, self.exercised) = (causes, world.environment.checks.exercised());
+        if verdict.settling == Settling::Settled {
+            self.exercised.insert(Check::Recovery);
+        }
         world.show_end();
         self.memory = Some((world.environment, world.payloads));
         Ok(verdict)

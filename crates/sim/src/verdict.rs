@@ -145,6 +145,9 @@ fn unmet_in_scenario(what: &str, measured: &str) -> String {
     } else if let Some(predicate) = what.strip_prefix("finally ") {
         let found = measured.strip_prefix("no: ").unwrap_or("it was false");
         format!("expected `{predicate}` at the end of the run, but {found}")
+    } else if let Some(predicate) = what.strip_prefix("before_recovery ") {
+        let found = measured.strip_prefix("no: ").unwrap_or("it was false");
+        format!("expected `{predicate}` before the recovery check, but {found}")
     } else if let Some(predicate) = what.strip_prefix("sometimes ") {
         format!("expected `{predicate}` at some point, but it was never true")
     } else if let Some(predicate) = what.strip_prefix(NEVER) {

@@ -19,7 +19,7 @@ pub fn marker_names() -> Vec<&'static str> {
 pub(crate) struct Condition(pub(crate) Result<predicate::Condition, Mistake>);
 
 impl Condition {
-    fn parsed(&self) -> &predicate::Condition {
+    pub(crate) fn parsed(&self) -> &predicate::Condition {
         self.0.as_ref().expect("a file with a wrong predicate does not become a scenario")
     }
 

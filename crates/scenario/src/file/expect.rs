@@ -23,6 +23,8 @@ pub(crate) enum Expect {
     CommittedAtLeast(u64),
     /// The predicate is true at the end of the run, after recovery.
     Finally(Condition),
+    /// The predicate is true at the end of `run_for`, before the recovery check ends faults or crashes a node.
+    BeforeRecovery(Condition),
     /// The predicate is true after at least one step. In a campaign, one seed is enough.
     Sometimes(Condition),
     /// The predicate is false after every step.
@@ -94,14 +96,15 @@ impl Expect {
             Self::Finally(condition) => plan::Expect::Finally(condition.basic()?),
             Self::Sometimes(condition) => plan::Expect::Sometimes(condition.basic()?),
             Self::Never(condition) => plan::Expect::Never(condition.basic()?),
+            Self::BeforeRecovery(_) => return None,
             Self::Measured(measured) => measured.resolve(),
         })
     }
 
     /// The timeline entry that carries an expectation which `resolve` cannot represent.
     pub(crate) fn annotation(&self) -> Option<TimelineAct> {
-        let (quantifier, condition) = self.condition()?;
-        let expect = Some((quantifier, condition.annotation()?));
+        let (quantifier, condition) = self.condition().filter(|_| self.resolve().is_none())?;
+        let expect = Some((quantifier, condition.parsed().clone()));
         let act = Annotated { act: Act::Nothing, id: None, when: None, expect }.into_act();
         Some(TimelineAct { due: Due::At(0), act, lasts: None, standing: false, note: None })
     }
@@ -111,6 +114,7 @@ impl Expect {
             Self::Finally(condition) => Some((Quantifier::Finally, condition)),
             Self::Sometimes(condition) => Some((Quantifier::Sometimes, condition)),
             Self::Never(condition) => Some((Quantifier::Never, condition)),
+            Self::BeforeRecovery(condition) => Some((Quantifier::BeforeRecovery, condition)),
             Self::Violates(_) | Self::LeaderWithin(_) | Self::CommittedAtLeast(_) | Self::Measured(_) => None,
         }
     }

@@ -22,6 +22,7 @@ impl Checker<'_> {
             Expect::LeaderWithin(time) => {
                 self.time(&path.field("leader_within"), &Draw::Plain(*time), 1..=self.end);
             }
+            Expect::BeforeRecovery(condition) => self.condition(&path.field("before_recovery"), condition),
             Expect::Finally(condition) => self.condition(&path.field("finally"), condition),
             Expect::Sometimes(condition) => self.condition(&path.field("sometimes"), condition),
             Expect::Never(condition) => self.condition(&path.field("never"), condition),

@@ -138,6 +138,7 @@ impl Checker<'_> {
                 | Expect::Violates(_)
                 | Expect::LeaderWithin(_)
                 | Expect::Finally(_)
+                | Expect::BeforeRecovery(_)
                 | Expect::Sometimes(_)
                 | Expect::Never(_)
                 | Expect::Measured(_) => {}

@@ -32,6 +32,10 @@ impl Environment {
         if last.is_some_and(|last| last.index < index) {
             self.mark(Marker::RetryFromSession);
         }
+        if self.checked {
+            // A retry is answered from the entry at which the command first took effect.
+            self.checks.replies(self.at(node), command, last.map_or(index, |last| last.index));
+        }
         let result = last.map_or(0, |last| last.result);
         self.tell(node, command, Says::Done { result, read_at: None });
     }
@@ -48,6 +52,9 @@ impl Environment {
             self.checks.served_read(self.at(node), command, self.leases != Leases::Off);
         }
         let (result, read_at) = self.states.read(node, operation, &self.checks);
+        if self.checked {
+            self.checks.replies(self.at(node), command, read_at);
+        }
         self.digest.absorb(read_at, command.word());
         self.note(node, What::Replied, command_detail(Some(command), read_at));
         self.tell(node, command, Says::Done { result, read_at: Some(read_at) });

@@ -61,6 +61,7 @@ impl Environment {
         let at = self.at(from);
         if self.checked {
             self.checks.sent(at, to, brief);
+            self.checks.sends_commit_index(at, brief);
         }
         let (fate, number) = self.network.send(from, to, brief);
         let (what, delay, way) = match self.interceptor.can_be_skipped() && self.story.is_none() {

@@ -34,6 +34,7 @@ use crate::record::digest::Digest;
 use crate::record::gauges::Gauges;
 use crate::record::trace::{Detail, NodeLog, Trace, What};
 use std::iter;
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::checks::Checks;
 use whitewater_check::markers::Marker;
@@ -73,6 +74,10 @@ pub(crate) struct Tally {
     pub applied: Index,
     /// When the first leader was elected.
     pub first_leader: Option<Nanos>,
+    /// When the last leader was elected.
+    pub last_election: Nanos,
+    /// The longest log with which a leader was elected.
+    pub inherited: Index,
     /// What administrators asked for.
     pub orders: Orders,
 }
@@ -98,6 +103,8 @@ pub(crate) struct Environment {
     pub keys: Keys,
     pub timing: Timing,
     pub sync_latency: Distribution,
+    /// Caches [`Environment::mean_round_trip`], which takes thousands of draws.
+    round_trip: OnceLock<Nanos>,
     pub crash_leaves: CrashLeaves,
     pub checks: Checks,
     /// Whether the checks run.
@@ -145,6 +152,7 @@ impl Environment {
             keys: Keys::new(0),
             timing: Timing { election_timeout_min: 0, election_timeout_max: 0, heartbeat: 0 },
             sync_latency: Distribution::constant(0),
+            round_trip: OnceLock::new(),
             crash_leaves: CrashLeaves::Some,
             checks: Checks::new(),
             checked: true,
@@ -196,6 +204,7 @@ impl Environment {
         self.clients.reset(&plan.clients, plan.nodes, &self.keys);
         self.timing = plan.timing;
         self.sync_latency = plan.disk.sync.clone();
+        self.round_trip.take();
         self.crash_leaves = plan.disk.crash_leaves;
         self.checks.reset(u32::from(plan.nodes));
         self.declare_read_modes(plan);
@@ -222,8 +231,17 @@ impl Environment {
 
     /// How long a message, a sync and the answer take on the slowest link, on average.
     pub(crate) fn mean_round_trip(&self) -> Nanos {
+        *self.round_trip.get_or_init(|| self.compute_round_trip())
+    }
+
+    fn compute_round_trip(&self) -> Nanos {
         let latency = self.network.plans().map(|plan| mean(&plan.latency)).max().unwrap_or(0);
-        latency.saturating_mul(2).saturating_add(mean(&self.sync_latency))
+        latency.saturating_mul(2).saturating_add(self.mean_sync())
+    }
+
+    /// How long a sync takes on average.
+    pub(crate) fn mean_sync(&self) -> Nanos {
+        mean(&self.sync_latency)
     }
 
     /// Adds a record about a node to the trace.
@@ -365,6 +383,9 @@ impl Environment {
         if index > self.tally.applied {
             self.tally.applied = index;
             self.tally.commits += u64::from(command.is_some());
+            if self.checked {
+                self.checks.applies_first(at, index);
+            }
             if self.network.partitioned() {
                 self.mark(Marker::CommitInPartition);
             }

@@ -222,8 +222,10 @@ impl Environment {
                 self.news |= Aspects::ROLES;
                 self.gauges.became(look.role, self.now);
             }
-            if look.role == Role::Leader && self.tally.first_leader.is_none() {
-                self.tally.first_leader = Some(self.now);
+            if look.role == Role::Leader {
+                self.tally.first_leader.get_or_insert(self.now);
+                self.tally.last_election = self.now;
+                self.tally.inherited = self.tally.inherited.max(look.last_index);
             }
         }
         if let Some(from) = look.changed_from.filter(|&from| from <= old.last_index) {

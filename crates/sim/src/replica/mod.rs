@@ -35,7 +35,7 @@ pub use crate::contract_types::TornRecord;
 use crate::contract_types::{HardState, Snapshot, Timer, Transferred};
 use crate::plan::SystemConfig;
 use crate::replica::effects::Effects;
-use whitewater_check::membership::Membership;
+use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observe};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Nanos, NodeId};
@@ -96,6 +96,12 @@ pub trait System: Sized {
     /// rejected if it needs an ability that none of its nodes has.
     fn abilities(&self) -> &[Ability] {
         &[]
+    }
+
+    /// How many voters elect a leader and commit an entry, if not a majority. The checks and the recovery check
+    /// use these sizes. All nodes of a cluster must declare the same.
+    fn quorum_sizes(&self) -> QuorumSizes {
+        QuorumSizes::default()
     }
 
     /// How the nodes time their elections. This decides what the `timeout` action does.

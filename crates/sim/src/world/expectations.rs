@@ -18,8 +18,11 @@ impl<S: System> World<S> {
     pub(crate) fn measure(&self, has_ended: bool) -> Vec<Measured> {
         let violated = self.violated();
         let stalled = self.stalled();
-        let is_judged =
-            |one: &&Expected| stalled.is_none() && has_ended || one.quantifier != Quantifier::Finally;
+        let is_judged = |one: &&Expected| match one.quantifier {
+            Quantifier::Finally => stalled.is_none() && has_ended,
+            Quantifier::BeforeRecovery => one.before_recovery.is_some(),
+            Quantifier::Sometimes | Quantifier::Never | _ => true,
+        };
         let conditions = self.watch.expected.iter().filter(is_judged);
         let mut numbered: Vec<_> = conditions.map(|one| (one.number, self.measure_condition(one))).collect();
         let others = self.plan.expect.iter().enumerate();
@@ -28,7 +31,7 @@ impl<S: System> World<S> {
         let mut measured: Vec<Measured> = numbered.into_iter().map(|(_, one)| one).collect();
         measured
             .extend(self.excuse().map(|excuse| Measured { held: true, ..own(SETTLES_IF_IT_CAN, excuse) }));
-        let omitted = self.probes.omitted.map(|kind| kind.title().to_owned());
+        let omitted = self.probes.omitted.map(str::to_owned);
         measured.extend(omitted.map(|reason| Measured { held: true, ..own(PROBE_OMITTED, reason) }));
         if violated.is_some() || expects_violation(&self.plan) {
             return measured;
@@ -83,7 +86,7 @@ impl<S: System> World<S> {
                 once(held, format!("leader within {}", span(*limit)), measured)
             }
             Expect::CommittedAtLeast(least) => {
-                let commits = tally.commits.saturating_sub(self.committed_probes());
+                let commits = tally.commits.saturating_sub(self.committed_while_settling());
                 once(commits >= *least, format!("committed at least {least}"), commits.to_string())
             }
             Expect::Measured { measure, percent, bound } => {
@@ -94,10 +97,39 @@ impl<S: System> World<S> {
         })
     }
 
+    /// Evaluates the conditions about the end of the run, before the settle phase changes the cluster.
+    pub(crate) fn measure_before_recovery(&mut self) {
+        for position in 0..self.watch.expected.len() {
+            let expected = &self.watch.expected[position];
+            if matches!(expected.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery) {
+                self.watch.expected[position].before_recovery = Some(self.evaluate(expected));
+            }
+        }
+    }
+
     pub(crate) fn measure_condition(&self, expected: &Expected) -> Measured {
-        if let Some(measured) = self.probes.measured_before(expected.number) {
+        let before = expected.before_recovery.as_ref();
+        let fixed = before.filter(|_| expected.quantifier == Quantifier::BeforeRecovery);
+        if let Some(measured) = fixed.or(self.probes.measured_before(expected.number)) {
             return measured.clone();
         }
+        let mut result = self.evaluate(expected);
+        if let Some(settle) = self.settle.filter(|_| !result.held && before.is_some_and(|before| before.held))
+        {
+            let found = result.measured.strip_prefix("no: ").unwrap_or("it was false");
+            let crash = settle
+                .crashed_leader
+                .map(|(node, time)| format!(", which crashed leader {node} at {}", span(time)));
+            result.measured = format!(
+                "no: {found}. It was true before the recovery check{}. To check that state, use `before_recovery` in \
+                 place of `finally`",
+                crash.unwrap_or_default()
+            );
+        }
+        result
+    }
+
+    fn evaluate(&self, expected: &Expected) -> Measured {
         let Expected { quantifier, condition, first_seen, .. } = expected;
         let seen = |at: &str| first_seen.map_or("never".to_owned(), |time| format!("{at} {}", span(time)));
         let (held, measured) = if *quantifier == Quantifier::Sometimes {

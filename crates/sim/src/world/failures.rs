@@ -6,6 +6,7 @@ use crate::plan::{Expect, Plan};
 use crate::replica::System;
 use crate::verdict::{Measured, NEVER, SETTLES, VIOLATES};
 use crate::world::World;
+use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Class, Property};
@@ -45,7 +46,9 @@ impl<S: System> World<S> {
         let violation = panicked.filter(|panic| is_new(panic_cause(panic))).or_else(|| safety.cloned());
         let stall = self.stalled().filter(|_| !exemptions.waives(Property::Progress));
         let is_cut_short = findings.outcome().is_some() || stall.is_some();
-        let stalled = stall.filter(|_| is_new(self.progress_cause(self.obstacle_name())));
+        let stalled = stall.filter(|_| {
+            self.causes_of_stall(exemptions).into_iter().map(&mut is_new).fold(false, BitOr::bitor)
+        });
         let mut expected = self.measure(has_ended);
         expected.retain(|one| one.what != SETTLES || stalled.is_some());
         for one in expected.iter_mut().filter(|one| !one.over_seeds) {
@@ -60,7 +63,7 @@ impl<S: System> World<S> {
                 // A run that was cut short had no chance to meet its expectations, but `never` still applies.
                 one.held = match is_cut_short && !one.what.starts_with(NEVER) {
                     true => violation.is_none() && stalled.is_none(),
-                    false => !is_new(self.progress_cause(&format!("unmet `{}`", one.what))),
+                    false => !is_new(self.scenario_cause(&format!("unmet `{}`", one.what))),
                 };
                 one.measured += if one.held { " (known failure)" } else { "" };
             }
@@ -73,22 +76,25 @@ impl<S: System> World<S> {
         Failures { violation, stalled, expected, causes }
     }
 
-    /// Stalls look alike whatever the bug, so their cause includes the scenario.
-    fn progress_cause(&self, what: &str) -> Cause {
-        Cause::new(Property::Progress, &format!("{what} in {}", self.plan.name))
+    fn causes_of_stall(&self, exemptions: &Exemptions) -> Vec<Cause> {
+        let mut causes =
+            Vec::from_iter(self.stall_causes().iter().map(|text| Cause::new(Property::Progress, text)));
+        let symptoms = self.stall_symptoms().into_iter().map(|symptom| self.scenario_cause(symptom));
+        let listed = symptoms.into_iter().find(|symptom| exemptions.lists(symptom));
+        // An entry in the form of earlier releases stands in for every cause that has no entry of its own. While the
+        // list is recorded, the run has both, so that the old entry can be replaced.
+        if let Some(symptom) =
+            listed.filter(|_| exemptions.accepts_all() || !causes.iter().all(|cause| exemptions.lists(cause)))
+        {
+            causes.retain(|cause| exemptions.knows(cause));
+            causes.push(symptom);
+        }
+        causes
     }
 
-    fn obstacle_name(&self) -> &'static str {
-        if let Some(title) = self.failed_probe() {
-            return title;
-        }
-        match self.leader() {
-            _ if self.healthy() & !self.live() != 0 => "node halted",
-            None => "no leader",
-            Some(_) if !self.is_probe_answered() => "requests do not complete",
-            Some(leader) if self.lagging(leader) != 0 => "node does not catch up",
-            Some(_) => "nodes are never idle",
-        }
+    /// A cause that has no meaning outside its scenario.
+    fn scenario_cause(&self, what: &str) -> Cause {
+        Cause::new(Property::Progress, &format!("{what} in {}", self.plan.name))
     }
 }
 

@@ -8,7 +8,7 @@ use crate::replica::System;
 use crate::world::World;
 use crate::world::admin_requests::Wish;
 use crate::world::liveness::configurations::Committed;
-use whitewater_check::membership::Membership;
+use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, NodeId, Term};
 
@@ -17,6 +17,8 @@ use whitewater_check::types::{Index, NodeId, Term};
 pub(crate) struct Roster {
     /// The members that the cluster began with, if it can change them.
     pub(crate) founders: Option<Membership>,
+    /// The quorum sizes that the system declares.
+    pub(crate) sizes: QuorumSizes,
     /// The configurations in the committed log, by which liveness is judged.
     pub(crate) committed: Committed,
     /// For each node, the last configuration that it has shown. Used only to choose the targets of actions.
@@ -26,11 +28,11 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &Plan, sizes: QuorumSizes) -> Self {
         let known = vec![Membership::default(); usize::from(plan.nodes)];
         let founders = plan.founders();
         let committed = Committed::new(founders.unwrap_or(Membership::of_first(u32::from(plan.nodes))));
-        Self { founders, committed, known, wishes: Vec::new() }
+        Self { founders, sizes, committed, known, wishes: Vec::new() }
     }
 
     /// A node has shown the configuration that it uses.

@@ -35,11 +35,12 @@ use crate::replica::{Event, Message, Replica, System};
 use crate::verdict::Rung;
 use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
-use crate::world::liveness::excuse::LastHeard;
+use crate::world::liveness::exchanges::Exchanges;
 use crate::world::liveness::livelock::Instant;
 use crate::world::liveness::probes::Probes;
 use crate::world::liveness::settle::Settle;
 use crate::world::liveness::step_down::Contact;
+use crate::world::liveness::undisturbed::Undisturbed;
 use crate::world::members::Roster;
 use crate::world::requests::Requests;
 use crate::world::scene::Spectator;
@@ -62,7 +63,8 @@ pub(crate) struct World<S: System> {
     pub watch: Watch,
     pub contact: Contact,
     pub settle: Option<Settle>,
-    pub last_heard: LastHeard,
+    pub undisturbed: Undisturbed,
+    pub exchanges: Exchanges,
     pub probes: Probes,
     pub requests: Requests,
     pub roster: Roster,
@@ -90,6 +92,8 @@ impl<S: System> World<S> {
     ) -> Self {
         let (mut environment, payloads) = memory.unwrap_or_else(|| (Environment::new(), Payloads::default()));
         environment.reset(&plan);
+        let sizes = systems.of(NodeId(0)).quorum_sizes();
+        environment.checks.use_quorum_sizes(&sizes);
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
         Self {
@@ -100,10 +104,11 @@ impl<S: System> World<S> {
             watch: Watch::new(&plan),
             contact: Contact::default(),
             settle: None,
-            last_heard: LastHeard::default(),
+            undisturbed: Undisturbed::default(),
+            exchanges: Exchanges::default(),
             probes: Probes::default(),
             requests: Requests::default(),
-            roster: Roster::new(&plan),
+            roster: Roster::new(&plan, sizes),
             instant: Instant::default(),
             is_told: false,
             in_system: false,
@@ -234,6 +239,9 @@ impl<S: System> World<S> {
         self.environment.requests.release(slot);
         if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].up) {
             self.tell_request(request.to, request.command);
+            if self.settle.is_some() {
+                self.note_load(request);
+            }
             self.receive(request.to, Input::Request(request));
         }
     }
@@ -323,7 +331,7 @@ impl<S: System> World<S> {
         let event = match input {
             Input::Message(slot) => {
                 let from = environment.note_received(at, slot);
-                self.last_heard.note(from, at.node, at.time);
+                self.exchanges.note(from, at.node, &environment.messages[slot].brief, at.time);
                 if self.contact.concerns(at.node) {
                     self.contact.hears(at, from, environment.messages[slot].brief.term);
                 }
@@ -405,6 +413,9 @@ impl<S: System> World<S> {
 
     #[inline(never)]
     fn finish_disturbed(&mut self, node: NodeId) {
+        if let Some(replica) = self.replicas[node.slot()].as_ref().filter(|_| self.environment.checked) {
+            self.environment.checks.suspended(self.environment.at(node), replica);
+        }
         let process = &self.environment.processes[node.slot()];
         let crashes = match process.crash_after {
             Some(left) => left == 0 || !process.blocked,

@@ -20,7 +20,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use whitewater_check::finding::Findings;
-use whitewater_check::membership::Membership;
+use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
 
@@ -88,6 +88,11 @@ pub trait Scene {
     fn membership(&self, node: NodeId) -> Membership {
         let _ = node;
         Membership::of_first(u32::from(self.nodes()))
+    }
+
+    /// The quorum sizes that the system declares.
+    fn quorum_sizes(&self) -> QuorumSizes {
+        QuorumSizes::default()
     }
 
     /// What a leader knows about a peer, if its system tells.
@@ -262,6 +267,10 @@ impl<R: Replica> Scene for View<'_, R> {
     fn membership(&self, node: NodeId) -> Membership {
         let shown = self.replicas[node.slot()].as_ref().and_then(Observe::membership);
         shown.unwrap_or_else(|| Membership::of_first(self.replicas.len() as u32))
+    }
+
+    fn quorum_sizes(&self) -> QuorumSizes {
+        *self.environment.checks.quorum_sizes()
     }
 
     fn progress(&self, node: NodeId, peer: NodeId) -> Option<Progress> {

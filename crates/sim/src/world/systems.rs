@@ -40,6 +40,10 @@ impl<S: System> Systems<S> {
         };
         let positions = (0..nodes).map(&mut position).collect();
         let distinct: Vec<S> = configs.iter().map(|config| configured(config)).collect::<Result<_, _>>()?;
+        if distinct.iter().any(|system| system.quorum_sizes() != distinct[0].quorum_sizes()) {
+            let why = "the nodes declare different quorum sizes; give all of them the options that set these";
+            return Err(Unsupported(why.to_owned()));
+        }
         let lacks = |ability| !distinct.iter().any(|system| system.abilities().contains(&ability));
         if let Some((ability, place)) = needs(plan).find(|(ability, _)| lacks(*ability)) {
             let feature = match ability {

@@ -1,7 +1,9 @@
-//! Validates the waivers in a program's `hello` response.
+//! Validates the declarations in a program's `hello` response that change what is checked.
 
 use crate::program::errors::single_line;
 use crate::program::protocol::Hello;
+use std::fmt::Display;
+use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::{Class, Property};
 use whitewater_sim::predicate::nearest;
 
@@ -9,6 +11,22 @@ use whitewater_sim::predicate::nearest;
 pub(super) fn waived(hello: &Hello) -> Result<Vec<Property>, String> {
     let all: Result<_, String> = hello.waives.keys().map(|name| invariant(&single_line(name))).collect();
     all.map_err(|why| format!("invalid `waives` in the response to `hello`: {why}"))
+}
+
+/// The quorum sizes that the program declares, or the reason why they are unsafe.
+pub(super) fn quorum_sizes(hello: &Hello) -> Result<QuorumSizes, String> {
+    let invalid = |why: &dyn Display| format!("invalid `quorums` in the response to `hello`: {why}");
+    let mut sizes = QuorumSizes::default();
+    for (position, quorum) in hello.quorums.iter().enumerate() {
+        if hello.quorums[..position].iter().any(|earlier| earlier.voters == quorum.voters) {
+            return Err(invalid(&format_args!(
+                "there are two entries for {} voters; keep one",
+                quorum.voters
+            )));
+        }
+        sizes = sizes.with(quorum.voters, quorum.election, quorum.commit).map_err(|why| invalid(&why))?;
+    }
+    Ok(sizes)
 }
 
 fn invariant(name: &str) -> Result<Property, String> {

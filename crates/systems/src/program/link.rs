@@ -8,6 +8,7 @@ use crate::program::protocol::{Hello, Line};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
+use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Replica;
@@ -66,6 +67,7 @@ pub(super) struct Launch {
     pub(super) start: Starter,
     pub(super) hello: Hello,
     pub(super) waived: Vec<Property>,
+    pub(super) quorum_sizes: QuorumSizes,
 }
 
 pub(super) static LAUNCH: OnceLock<Launch> = OnceLock::new();

@@ -6,6 +6,7 @@
 //! [`Event`]: whitewater_sim::replica::Event
 
 mod convert;
+mod declarations;
 mod errors;
 mod interleave;
 mod link;
@@ -13,7 +14,6 @@ mod no_ops;
 mod offset;
 mod protocol;
 mod server;
-mod waivers;
 
 use crate::Listed;
 use crate::program::convert::{entry_shown, shown};
@@ -24,7 +24,7 @@ use crate::program::protocol::{Hello, Line, OwnTimer, Start};
 use crate::program::server::Server;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
-use whitewater_check::membership::Membership;
+use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::property::Property;
 use whitewater_check::types::Index;
 use whitewater_sim::effects::Effects;
@@ -58,9 +58,10 @@ pub const PYTHON: &[(&str, &str)] = &[
 /// If the program cannot be started or its `hello` response is invalid.
 pub fn listed(typed: &str, start: Starter) -> Result<Listed, String> {
     let (_, hello) = Link::greeted(&start)?;
-    let waived = waivers::waived(&hello)?;
+    let (waived, quorum_sizes) = (declarations::waived(&hello)?, declarations::quorum_sizes(&hello)?);
     let version: &str = format!("{} {}", hello.name, hello.version).trim_end().to_owned().leak();
-    let launch = LAUNCH.get_or_init(|| Launch { typed: typed.to_owned(), start, hello, waived });
+    let launch =
+        LAUNCH.get_or_init(|| Launch { typed: typed.to_owned(), start, hello, waived, quorum_sizes });
     if launch.typed != typed {
         return Err(format!("already testing `{}`; only one program can be tested at a time", launch.typed));
     }
@@ -166,6 +167,10 @@ impl System for Program {
 
     fn abilities(&self) -> &[Ability] {
         &self.abilities
+    }
+
+    fn quorum_sizes(&self) -> QuorumSizes {
+        LAUNCH.get().map(|launch| launch.quorum_sizes).unwrap_or_default()
     }
 
     fn election_timer(&self) -> ElectionTimer {

@@ -169,6 +169,18 @@ pub(super) struct Hello {
     /// How many independent runs one process can host at a time. Above 1, events may have `slot` and `more`.
     #[serde(default)]
     pub(super) slots: u32,
+    /// The quorum sizes that are not majorities.
+    #[serde(default)]
+    pub(super) quorums: Vec<Quorum>,
+}
+
+/// How many of `voters` voters elect a leader, and how many commit an entry.
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Quorum {
+    pub(super) voters: u32,
+    pub(super) election: u32,
+    pub(super) commit: u32,
 }
 
 /// Whether the `election` timer event makes a node's deadline expire (`own`) or not (`unforceable`).

@@ -26,6 +26,8 @@ pub enum Quantifier {
     Sometimes,
     /// After no step.
     Never,
+    /// At the end of `run_for`, before the recovery check.
+    BeforeRecovery,
 }
 
 impl Quantifier {
@@ -36,6 +38,7 @@ impl Quantifier {
             Self::Finally => "finally",
             Self::Sometimes => "sometimes",
             Self::Never => "never",
+            Self::BeforeRecovery => "before_recovery",
         }
     }
 }

@@ -330,6 +330,11 @@ impl Disk {
         self.busy_until
     }
 
+    /// How long the syncs that were started will still take.
+    pub(crate) fn busy_for(&self, now: Nanos) -> Nanos {
+        self.busy_until.saturating_sub(now)
+    }
+
     /// Finishes the oldest sync. The caller must call `land` once for each of its records.
     pub(crate) fn synced(&mut self) -> Option<Synced> {
         let Sync { records, token, step } = self.syncs.pop()?;

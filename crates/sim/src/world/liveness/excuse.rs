@@ -9,29 +9,7 @@ use crate::world::faults::nemesis::Wipe;
 use crate::world::liveness::health::node_list;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Observe;
-use whitewater_check::types::{Nanos, NodeId, Term};
-
-/// When each node last handled a message from each other node. Recorded only while a cluster settles under
-/// standing faults.
-#[derive(Debug, Default)]
-pub(crate) struct LastHeard(Vec<[Option<Nanos>; NodeId::MAX]>);
-
-impl LastHeard {
-    pub(crate) fn recording(nodes: u8) -> Self {
-        Self(vec![[None; NodeId::MAX]; usize::from(nodes)])
-    }
-
-    #[inline(always)]
-    pub(crate) fn note(&mut self, from: NodeId, to: NodeId, now: Nanos) {
-        if let Some(times) = self.0.get_mut(to.slot()) {
-            times[from.slot()] = Some(now);
-        }
-    }
-
-    fn get(&self, from: NodeId, to: NodeId) -> Option<Nanos> {
-        self.0.get(to.slot())?[from.slot()]
-    }
-}
+use whitewater_check::types::{NodeId, Term};
 
 impl<S: System> World<S> {
     /// Why Raft does not guarantee that the cluster settles, if it does not.
@@ -78,7 +56,7 @@ impl<S: System> World<S> {
         let leader = self.leader().filter(|leader| self.suppresses_elections(*leader))?;
         let prevents = "its heartbeats keep the others from electing a new leader";
         if self.can_commit_with(leader, self.healthy() | leader.bit()) {
-            let fault = self.fault_of(leader).filter(|_| !self.is_probe_answered())?;
+            let fault = self.fault_of(leader).filter(|_| !self.is_committing())?;
             return Some(format!("leader {leader} {fault}, and {prevents}"));
         }
         (!self.has_check_quorum(leader)).then(|| {
@@ -97,7 +75,7 @@ impl<S: System> World<S> {
         let obeys = |node: NodeId| {
             let timeout =
                 environment.processes[node.slot()].clock.takes(self.plan.timing.election_timeout_max);
-            let heard = self.last_heard.get(leader, node);
+            let heard = self.exchanges.last(leader, node);
             heard.is_some_and(|time| environment.now - time <= timeout) && term(node) <= term(leader)
         };
         let following = healthy & self.node_set(obeys);
@@ -132,7 +110,7 @@ impl<S: System> World<S> {
         }
         // A leader's matchIndex never decreases (figure 2), but a later leader starts from 0.
         let wiped = self.wiped_since(term);
-        let is_cause = match self.is_probe_answered() {
+        let is_cause = match self.is_committing() {
             true => self.lagging(leader) != 0 && self.lagging(leader) & !wiped == 0,
             false => self.can_commit_with(leader, healthy) && !self.can_commit_with(leader, healthy & !wiped),
         };

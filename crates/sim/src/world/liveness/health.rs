@@ -93,7 +93,7 @@ impl<S: System> World<S> {
     /// Returns true if `leader` is linked to enough of `nodes` to commit.
     pub(crate) fn can_commit_with(&self, leader: NodeId, nodes: u64) -> bool {
         let needed = self.configurations_of(leader).unwrap_or([self.roster.committed.members(); 2]);
-        needed.iter().all(|members| members.has_quorum(nodes & self.linked_to(leader)))
+        needed.iter().all(|members| self.roster.sizes.commits(*members, nodes & self.linked_to(leader)))
     }
 
     /// The largest fully connected subset of `nodes` that can elect a leader and commit; empty if none can.
@@ -108,13 +108,14 @@ impl<S: System> World<S> {
 
     fn quorum_despite(&self, blocking: Blocking, nodes: u64) -> u64 {
         let connected = |a, b| self.reaches(a, b, blocking) && self.reaches(b, a, blocking);
+        let sizes = &self.roster.sizes;
         if self.roster.founders.is_none() {
-            return connected_quorum(&[self.roster.committed.members()], nodes, connected);
+            return connected_quorum(&[self.roster.committed.members()], sizes, nodes, connected);
         }
         let quorums = nodes_of(nodes).filter_map(|candidate| {
             let voters =
                 nodes & self.may_vote_for(candidate) & self.node_set(|node| connected(candidate, node));
-            let quorum = connected_quorum(&self.configurations_of(candidate)?, voters, connected);
+            let quorum = connected_quorum(&self.configurations_of(candidate)?, sizes, voters, connected);
             (quorum != 0).then_some(quorum | candidate.bit())
         });
         quorums.max_by_key(|quorum| quorum.count_ones()).unwrap_or(0)

@@ -1,6 +1,9 @@
 //! Checks that the cluster recovers, and decides when a fault excuses it.
 
+pub(crate) mod agreement;
 pub(crate) mod configurations;
+pub(crate) mod diagnosis;
+pub(crate) mod exchanges;
 pub(crate) mod excuse;
 pub(crate) mod health;
 pub(crate) mod livelock;
@@ -10,3 +13,4 @@ pub(crate) mod settle;
 pub mod stall;
 pub(crate) mod step_down;
 pub(crate) mod storm;
+pub(crate) mod undisturbed;

@@ -1,19 +1,20 @@
 //! Searches for a quorum whose nodes all hear each other. If there is one, the cluster can make progress.
 
 use crate::text::nodes_of;
-use whitewater_check::membership::Membership;
-use whitewater_check::types::{NodeId, majority};
+use whitewater_check::membership::{Membership, QuorumSizes};
+use whitewater_check::types::NodeId;
 
 /// The largest fully connected set of voters among `nodes` that is a quorum of each configuration; the empty
 /// set if there is none. The search is exact, because an empty result excuses a stall.
 pub(crate) fn connected_quorum(
     configurations: &[Membership],
+    sizes: &QuorumSizes,
     nodes: u64,
     connected: impl Fn(NodeId, NodeId) -> bool,
 ) -> u64 {
     let voters =
         nodes & configurations.iter().fold(0, |set, members| set | members.voters | members.outgoing);
-    let mut search = Search { neighbours: [0; 64], configurations, best: 0 };
+    let mut search = Search { neighbours: [0; 64], configurations, sizes, best: 0 };
     for node in nodes_of(voters) {
         let peers = nodes_of(voters).filter(|&peer| peer != node && connected(node, peer));
         search.neighbours[node.slot()] = peers.fold(0, |set, peer| set | peer.bit());
@@ -26,6 +27,7 @@ pub(crate) fn connected_quorum(
 struct Search<'a> {
     neighbours: [u64; 64],
     configurations: &'a [Membership],
+    sizes: &'a QuorumSizes,
     best: u64,
 }
 
@@ -34,7 +36,8 @@ impl Search<'_> {
     fn extend(&mut self, chosen: u64, open: u64) {
         let bound = chosen.count_ones() + self.colours(open);
         let is_possible = |members: &Membership| {
-            members.has_quorum(chosen | open) && bound >= majority(members.voters.count_ones())
+            self.sizes.makes_progress(*members, chosen | open)
+                && bound >= self.sizes.election(members.voters.count_ones())
         };
         if bound <= self.best.count_ones() || !self.configurations.iter().all(is_possible) {
             return;
@@ -74,7 +77,7 @@ mod tests {
     use crate::net::network::{bridged, ring};
 
     fn among(nodes: u8, live: u64, reaches: impl Fn(NodeId) -> u64) -> u64 {
-        connected_quorum(&[Membership::of_first(u32::from(nodes))], live, |a, b| {
+        connected_quorum(&[Membership::of_first(u32::from(nodes))], &QuorumSizes::default(), live, |a, b| {
             reaches(a) & b.bit() != 0 && reaches(b) & a.bit() != 0
         })
     }
@@ -107,7 +110,7 @@ mod tests {
     #[test]
     fn both_halves_of_a_joint_configuration_are_needed() {
         let members = Membership { voters: 0b11100, outgoing: 0b00111, learners: 0b100000 };
-        let among = |live| connected_quorum(&[members], live, |_, _| true);
+        let among = |live| connected_quorum(&[members], &QuorumSizes::default(), live, |_, _| true);
         assert_eq!(among(u64::MAX), 0b11111);
         assert_eq!((among(0b111100), among(0b01110)), (0, 0b01110));
     }
@@ -134,7 +137,7 @@ mod tests {
                 is_clique && set & !members.everybody() == 0 && members.has_quorum(*set)
             };
             let largest = (0..256).filter(fits).map(u64::count_ones).max().unwrap_or(0);
-            let found = connected_quorum(&[members], 0xff, connected);
+            let found = connected_quorum(&[members], &QuorumSizes::default(), 0xff, connected);
             assert!(found.count_ones() == largest && (found == 0 || fits(&found)), "seed {seed}");
         }
     }

@@ -13,7 +13,7 @@ use crate::node::clock::Clock;
 use crate::replica::System;
 use crate::world::World;
 use std::cmp::Reverse;
-use whitewater_check::membership::Membership;
+use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Evidence, Statement};
@@ -128,11 +128,12 @@ impl Leader {
     }
 
     /// The facts that show that the leader has broken its promise, if it has.
-    fn breaks_promise(&self, at: At, clock: &Clock) -> Option<Vec<Evidence>> {
+    fn breaks_promise(&self, at: At, clock: &Clock, sizes: &QuorumSizes) -> Option<Vec<Evidence>> {
         let most = clock.takes(self.promised);
         let in_time = self.peers().filter(|(_, heard)| at.time - heard.since <= most);
         let in_time = in_time.fold(self.node.bit(), |set, (peer, _)| set | peer.bit());
-        if self.members.has_quorum(in_time) {
+        // A leader that can still commit has no reason to step down.
+        if self.members.has_quorum(in_time) || sizes.commits(self.members, in_time) {
             return None;
         }
         let half = self.members.weaker_half(in_time);
@@ -180,7 +181,9 @@ impl<S: System> World<S> {
             return;
         }
         environment.checks.judged(Property::StepsDownInTime);
-        if let Some(evidence) = leader.breaks_promise(at, &environment.processes[at.node.slot()].clock) {
+        if let Some(evidence) =
+            leader.breaks_promise(at, &environment.processes[at.node.slot()].clock, &self.roster.sizes)
+        {
             environment.checks.report_evidence(Property::StepsDownInTime, at, evidence);
             self.contact.forget(at.node);
         }

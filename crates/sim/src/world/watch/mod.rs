@@ -7,6 +7,7 @@ use crate::environment::Environment;
 use crate::plan::{Expect, Plan, Quantifier};
 use crate::predicate::{Aspects, ClusterView, Condition, NodeView};
 use crate::replica::{Replica, System};
+use crate::verdict::Measured;
 use crate::world::World;
 use crate::world::requests::Requests;
 use completions::Completions;
@@ -27,15 +28,17 @@ pub(crate) struct Watch {
     pub completions: Completions,
 }
 
-/// A `finally`, `sometimes` or `never`.
+/// An expectation on a condition.
 #[derive(Debug)]
 pub(crate) struct Expected {
     /// Its position among all expectations.
     pub number: usize,
     pub quantifier: Quantifier,
     pub condition: Condition,
-    /// When the condition first held. `finally` is not watched.
+    /// When the condition first held. Only `sometimes` and `never` are watched.
     pub first_seen: Option<Nanos>,
+    /// The result of a `finally` or `before_recovery` at the end of `run_for`.
+    pub before_recovery: Option<Measured>,
     /// What the condition reads, as long as it is watched.
     reads: Aspects,
 }
@@ -55,8 +58,9 @@ impl Watch {
         let all = basic.chain(plan.expected_conditions().cloned().map(Some)).enumerate();
         let expected = Vec::from_iter(all.filter_map(|(number, one)| {
             let (quantifier, condition) = one?;
-            let reads = if quantifier == Quantifier::Finally { Aspects::NOTHING } else { condition.reads() };
-            Some(Expected { number, quantifier, condition, first_seen: None, reads })
+            let is_watched = matches!(quantifier, Quantifier::Sometimes | Quantifier::Never);
+            let reads = if is_watched { condition.reads() } else { Aspects::NOTHING };
+            Some(Expected { number, quantifier, condition, first_seen: None, before_recovery: None, reads })
         }));
         Self { reads: read_by(&expected), expected, markers: 0, completions: Completions::new(plan) }
     }

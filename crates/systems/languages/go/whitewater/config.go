@@ -17,8 +17,15 @@ type Config struct {
 	// InterleaveRuns lets one process host several runs at a time, which makes campaigns faster. Set it only if
 	// nodes use no global state.
 	InterleaveRuns bool
+	// Quorums are the quorum sizes that are not majorities.
+	Quorums []Quorum
 
 	_ struct{}
+}
+
+// Quorum says how many of Voters voters elect a leader, and how many commit an entry.
+type Quorum struct {
+	Voters, Election, Commit uint64
 }
 
 // ElectionTimer says how a scenario forces an election timeout on nodes that never call SetElectionTimer.
@@ -49,6 +56,19 @@ func (c *Config) declare(hello *line) {
 	}
 	if c.SkipsNoOps {
 		hello.truth("skips_no_ops", true)
+	}
+	if len(c.Quorums) > 0 {
+		hello.key("quorums")
+		hello.raw("[")
+		for _, quorum := range c.Quorums {
+			hello.comma()
+			hello.raw("{")
+			hello.number("voters", quorum.Voters)
+			hello.number("election", quorum.Election)
+			hello.number("commit", quorum.Commit)
+			hello.raw("}")
+		}
+		hello.raw("]")
 	}
 	if c.InterleaveRuns {
 		hello.number("slots", slots)

@@ -169,6 +169,15 @@ func TestMessages(t *testing.T) {
 	expect(t, node.body, `{"a":["}\"]",2]}`)
 }
 
+func TestHelloListsQuorums(t *testing.T) {
+	var hello line
+	hello.raw("{")
+	(&Config{Quorums: []Quorum{{4, 3, 2}, {6, 4, 3}}}).declare(&hello)
+	if want := `{"quorums":[{"voters":4,"election":3,"commit":2},{"voters":6,"election":4,"commit":3}]`; string(hello) != want {
+		t.Fatalf("got %s, want %s", hello, want)
+	}
+}
+
 func TestHelloListsWaivers(t *testing.T) {
 	c := cluster{program: Program{Name: "x"}, config: Config{Waivers: []Waiver{{Property: "terms_go_up", Reason: `a "b"`}}}}
 	c.hello()

@@ -13,8 +13,18 @@ const RETRY: Nanos = 2;
 pub(super) enum Status {
     Pending,
     Finished,
-    /// The node concerned, and the failure message.
-    Failed(NodeId, String),
+    Failed {
+        /// The node concerned.
+        node: NodeId,
+        message: String,
+        /// What identifies the failure across seeds and scenarios.
+        cause: String,
+    },
+}
+
+/// How the system responded to requests, for the cause of a failed probe.
+pub(super) fn responses(refused: u64, requests: u64) -> &'static str {
+    if 2 * refused >= requests { "requests are refused" } else { "requests are accepted" }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -31,15 +41,17 @@ impl Attempts {
         now - self.began.time >= self.limit
     }
 
-    pub(super) fn failed(&self, stall: Stall, node: NodeId, detail: &str) -> Status {
-        Status::Failed(node, format!("{} within {}: {detail}", stall.title(), span(self.limit)))
+    /// `how` is the part of the cause that follows the kind of stall.
+    pub(super) fn failed(&self, stall: Stall, node: NodeId, how: &str, detail: &str) -> Status {
+        let message = format!("{} within {}: {detail}", stall.title(), span(self.limit));
+        Status::Failed { node, message, cause: format!("{}; {how}", stall.title()) }
     }
 }
 
 impl<S: System> World<S> {
     pub(super) fn new_attempts(&self, leader: NodeId) -> Attempts {
         let began = At { time: self.environment.now, step: self.environment.steps, node: leader };
-        let limit = self.patience().max(self.plan.settle_within.unwrap_or(0));
+        let limit = self.patience(self.backlog()).max(self.plan.settle_within.unwrap_or(0));
         Attempts { began, limit, next: began.time, count: 0 }
     }
 

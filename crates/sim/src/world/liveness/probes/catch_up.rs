@@ -158,7 +158,7 @@ impl<S: System> World<S> {
                 let Some((leader, _)) = still.leader.filter(|leader| entries > 0 && is_linked(leader)) else {
                     return Status::Finished;
                 };
-                let text = format!(
+                let message = format!(
                     "{}: {node} stayed at applied index {} for {} while leader {leader} committed {entries} \
                      entries; it advanced within {} after the clients stopped",
                     Stall::CatchUp.title(),
@@ -166,7 +166,7 @@ impl<S: System> World<S> {
                     span(stopped - still.since),
                     span(now - stopped)
                 );
-                return Status::Failed(node, text);
+                return Status::Failed { node, message, cause: Stall::CatchUp.title().to_owned() };
             }
             Phase::Down | Phase::Loaded(_) | Phase::Unloaded(..) => {}
         }

@@ -3,7 +3,7 @@
 //! A system may refuse changes that it does not support, such as adding a learner or removing the leader.
 //! It must then accept the addition or removal of some other single voter.
 
-use super::attempt::{Attempts, Status};
+use super::attempt::{Attempts, Status, responses};
 use crate::plan::Change;
 use crate::replica::{Ability, System};
 use crate::text::nodes_of;
@@ -90,7 +90,8 @@ impl<S: System> World<S> {
                 refused - probe.refused_before,
                 probe.wanted
             );
-            return attempts.failed(stall, self.leader().unwrap_or(attempts.began.node), &detail);
+            let how = responses(refused - probe.refused_before, attempts.count);
+            return attempts.failed(stall, self.leader().unwrap_or(attempts.began.node), how, &detail);
         }
         let Some(leader) = self.next_attempt(attempts) else { return Status::Pending };
         let Series { asked, refused_before, .. } = probe.series;

@@ -48,9 +48,16 @@ pub(crate) struct Probes {
     orders: Option<Orders>,
     /// The results of `finally` before the probes of the last stage, by the number of the expectation.
     finally: Vec<(usize, Measured)>,
-    pub failure: Option<Finding>,
-    /// The first probe that was needed but could not run.
-    pub omitted: Option<Stall>,
+    pub failure: Option<ProbeFailure>,
+    /// What was left unchecked by the first probe or stage that was needed but could not run.
+    pub omitted: Option<&'static str>,
+}
+
+/// A probe that failed.
+#[derive(Debug)]
+pub(crate) struct ProbeFailure {
+    pub finding: Finding,
+    pub cause: String,
 }
 
 impl Probes {
@@ -64,7 +71,7 @@ impl Probes {
     }
 
     fn omit(&mut self, kind: Stall) {
-        self.omitted.get_or_insert(kind);
+        self.omitted.get_or_insert(kind.title());
     }
 }
 
@@ -72,7 +79,7 @@ impl<S: System> World<S> {
     /// Starts the next probe. Returns false if none is needed.
     ///
     /// Before the last stage, it considers only requests of the current term: a leader that is stuck would
-    /// be repaired by the crash in stage 2.
+    /// be repaired by the crash in stage 4.
     pub(crate) fn start_probe(&mut self, is_last_stage: bool) -> bool {
         let Some((leader, term)) = self.leader_and_term() else { return false };
         let mut finally = self.watch.expected.iter().filter(|one| one.quantifier == Quantifier::Finally);
@@ -152,10 +159,11 @@ impl<S: System> World<S> {
                 self.poll_after((self.plan.timing.election_timeout_max / POLLS).max(1));
             }
             Status::Finished => self.repeat_stage(),
-            Status::Failed(node, text) => {
+            Status::Failed { node, message, cause } => {
                 let at = At { node, ..attempts.began };
-                let facts = vec![Fact::new(at, text)];
-                self.probes.failure = Some(Finding { property: Property::Progress, at, facts });
+                let finding =
+                    Finding { property: Property::Progress, at, facts: vec![Fact::new(at, message)] };
+                self.probes.failure = Some(ProbeFailure { finding, cause });
                 self.fail_stage();
             }
         }

@@ -43,7 +43,8 @@ impl<S: System> World<S> {
                 false => format!("{role} {node} is up and connected, but neither answered nor rejected"),
             };
             let detail = format!("{failure} the read in {} attempts", attempts.count);
-            return attempts.failed(Stall::Read, node, &detail);
+            let silent = if self.leader() == Some(node) { "leader" } else { role };
+            return attempts.failed(Stall::Read, node, &format!("{silent} is silent"), &detail);
         }
         if self.next_attempt(attempts).is_some() {
             let environment = &mut self.environment;

@@ -1,6 +1,6 @@
 //! Checks that leadership can be transferred to an up-to-date voter (thesis §3.10).
 
-use super::attempt::{Attempts, Status};
+use super::attempt::{Attempts, Status, responses};
 use crate::replica::{Ability, System};
 use crate::text::nodes_of;
 use crate::world::World;
@@ -49,7 +49,8 @@ impl<S: System> World<S> {
                 attempts.count,
                 refused - probe.refused_before
             );
-            return attempts.failed(Stall::Transfer, probe.target, &detail);
+            let how = responses(refused - probe.refused_before, attempts.count);
+            return attempts.failed(Stall::Transfer, probe.target, how, &detail);
         }
         if let Some(leader) = self.next_attempt(attempts) {
             // A system may rule out particular targets, for example by priority.
