@@ -141,6 +141,9 @@ fn adopt(Args { command, common }: &mut Args, mut project: Project) {
         common.program.clone_from(&project.program);
         common.program_folder = Some(project.folder.clone());
     }
+    if matches!(command, Command::Test(test) if test.record_known_failures) {
+        project.exemptions = project.exemptions.accepting_all();
+    }
     if let Some(changes) = command.changes() {
         changes.exemptions.project = Some(project.exemptions.clone());
         changes.project = Some(Box::new(project.clone()));

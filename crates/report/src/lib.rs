@@ -52,6 +52,8 @@ pub use crate::outcome::test_report as result;
 pub use crate::paper::figure;
 pub use crate::paper::plot;
 pub use crate::sections::admin_requests as administered;
+#[doc(hidden)]
+pub use crate::sections::checks;
 pub use crate::sections::exemptions;
 pub use crate::sections::explanation as why;
 pub use crate::sections::failure;

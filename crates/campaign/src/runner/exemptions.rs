@@ -1,9 +1,10 @@
 //! Passes a scenario's waivers and known failures to its runners, and counts the causes that they report.
 
 use crate::jobs::batch::Batch;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use whitewater_check::exemptions::{Cause, Exemptions, Source, Waiver};
+use whitewater_check::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_sim::run::Runner;
 use whitewater_sim::scenario::Scenario;
@@ -72,6 +73,12 @@ pub struct CauseCounts {
     pub new: BTreeMap<Cause, Occurrences>,
     /// The number of runs that had known failures and no others.
     pub known_runs: u64,
+    /// The optional checks that got their input in any run. `None` if that is unknown.
+    #[doc(hidden)]
+    pub exercised: Option<Exercised>,
+    /// While known failures are recorded: for the cause of a stall, the listed symptoms that it takes the place of.
+    #[doc(hidden)]
+    pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
 }
 
 impl CauseCounts {
@@ -86,7 +93,27 @@ impl CauseCounts {
             theirs.iter().for_each(|(cause, count)| mine.entry(cause.clone()).or_default().merge(count));
         }
         self.known_runs = self.known_runs.saturating_add(other.known_runs);
+        self.add_exercised(other.exercised);
+        for (cause, old) in &other.replaces {
+            self.replaces.entry(cause.clone()).or_default().extend(old.iter().cloned());
+        }
         self.truncate();
+    }
+
+    fn add_exercised(&mut self, exercised: Option<Exercised>) {
+        exercised.into_iter().for_each(|more| self.exercised.get_or_insert_default().merge(more));
+    }
+
+    /// A stall has a cause that names the scenario only if an entry of an earlier release lists it that way.
+    fn note_replacements(&mut self, scenario: &Scenario, causes: &[Cause]) {
+        let of_stall =
+            |cause: &&Cause| cause.property() == Property::Progress && !cause.text().starts_with("unmet `");
+        let suffix = format!(" in {}", scenario.name());
+        let (old, new): (Vec<_>, Vec<_>) =
+            causes.iter().filter(of_stall).partition(|it| it.text().ends_with(&suffix));
+        for cause in new.into_iter().filter(|_| !old.is_empty()) {
+            self.replaces.entry(cause.clone()).or_default().extend(old.iter().copied().cloned());
+        }
     }
 
     fn truncate(&mut self) {
@@ -114,12 +141,20 @@ impl CauseLog {
         }
         let once = Occurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
         let mut counts = self.lock();
+        if scenario.exemptions().accepts_all() {
+            counts.note_replacements(scenario, &causes);
+        }
         counts.known_runs += u64::from(verdict.outcome() == Outcome::Held);
         for cause in causes {
             let list = if scenario.exemptions().knows(&cause) { &mut counts.known } else { &mut counts.new };
             list.entry(cause).or_default().merge(&once);
         }
         counts.truncate();
+    }
+
+    /// Adds the optional checks that got their input in a run.
+    pub(crate) fn add_exercised(&self, exercised: Option<Exercised>) {
+        self.lock().add_exercised(exercised);
     }
 
     fn lock(&self) -> MutexGuard<'_, CauseCounts> {

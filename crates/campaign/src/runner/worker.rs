@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use whitewater_check::exemptions::Cause;
+use whitewater_check::exercised::Exercised;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Pulse, Runner, Settings};
@@ -29,6 +30,8 @@ pub(crate) struct Worker<'a> {
     pub(crate) orders: Orders,
     /// The causes of the failures in the last run.
     pub(crate) causes: Vec<Cause>,
+    /// The optional checks that got their input in the last run.
+    pub(crate) exercised: Option<Exercised>,
 }
 
 impl<'a> Worker<'a> {
@@ -40,6 +43,7 @@ impl<'a> Worker<'a> {
             runners: BTreeMap::new(),
             orders: Orders::default(),
             causes: Vec::new(),
+            exercised: None,
         }
     }
 
@@ -65,7 +69,7 @@ impl<'a> Worker<'a> {
             true => run_twice(plan, &self.settings, runner, make().as_mut())?,
             false => (runner.run(plan, &self.settings)?, None),
         };
-        (self.orders, self.causes) = (runner.orders(), runner.causes());
+        (self.orders, self.causes, self.exercised) = (runner.orders(), runner.causes(), runner.exercised());
         verdict.ladder = Vec::new();
         Ok((verdict, difference))
     }

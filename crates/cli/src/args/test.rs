@@ -39,6 +39,9 @@ pub(crate) struct Test {
     /// Stop at the first failure; the result is the same for any -j
     #[arg(long)]
     pub(crate) fail_fast: bool,
+    /// Accept every failure, and list each in whitewater.toml with its number of runs
+    #[arg(long, conflicts_with_all = ["regressions", "only", "shard", "resume", "fail_fast", "no_known_failures"])]
+    pub(crate) record_known_failures: bool,
     /// Do not shrink the worst failure
     #[arg(long)]
     pub(crate) no_shrink: bool,

@@ -46,6 +46,12 @@ impl Adaptation<'_> {
                 }
             }
         }
+        // The user's own scenario may have a limit of its own. That of a built-in one is only raised.
+        let own = || self.original.plan(0).settle_within;
+        let applies = |limit: &u64| own().is_none_or(|own| self.is_built_in && own < *limit);
+        settings.extend(
+            self.project.settle_within.filter(applies).map(|limit| format!("settle_within={limit}ns")),
+        );
         if self.project.ordered_links {
             settings.push("network.in_order=true".to_owned());
         }

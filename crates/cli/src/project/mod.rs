@@ -32,6 +32,8 @@ pub(crate) struct Project {
     pub(crate) system: Option<String>,
     pub(crate) build: Option<String>,
     pub(crate) timeouts: Timeouts,
+    /// The limit for each stage of the recovery check, in nanoseconds of virtual time.
+    pub(crate) settle_within: Option<u64>,
     pub(crate) scenarios: Vec<PathBuf>,
     pub(crate) regressions: PathBuf,
     pub(crate) options: BTreeMap<String, Allowed>,
@@ -87,6 +89,8 @@ impl Project {
                 *value = allowed.nearest(*value);
             }
         }
+        // A stall that was saved before the limit was raised must be judged by the new one.
+        plan.settle_within = plan.settle_within.max(self.settle_within);
         if self.ordered_links {
             plan.network = plan.network.clone().in_order();
         }

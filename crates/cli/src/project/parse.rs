@@ -9,11 +9,11 @@ use crate::timeouts::{self, Timeouts};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use whitewater_check::exemptions::{Exemptions, InvalidExemption, KnownFailure, Source, Waiver};
+use whitewater_check::exemptions::{Exemptions, Frequency, InvalidExemption, KnownFailure, Source, Waiver};
 use whitewater_check::property::Property;
 use whitewater_sim::scenario::Diagnostic;
 
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 13] = [
     "program",
     "system",
     "build",
@@ -26,7 +26,11 @@ const KEYS: [&str; 12] = [
     "profile",
     "start_timeout",
     "step_timeout",
+    "settle_within",
 ];
+
+/// The keys of a known failure that say how often it occurs.
+const FREQUENCY: [&str; 2] = ["runs", "budget"];
 
 /// The default folder for regression tests.
 const REGRESSIONS: &str = "whitewater-regressions";
@@ -55,8 +59,8 @@ impl<'a> Reader<'a> {
         let folder = file.with_file_name("");
         let [system, build, regressions] =
             ["system", "build", "regressions"].map(|key| self.string(table.get(key)?));
-        let [start_timeout, step_timeout] =
-            ["start_timeout", "step_timeout"].map(|key| self.timeout(table.get(key)?));
+        let [start_timeout, step_timeout, settle_within] =
+            ["start_timeout", "step_timeout", "settle_within"].map(|key| self.timeout(table.get(key)?));
         let waivers = self.list(table.get("waiver"), "`[[waiver]]`, with double brackets", Self::waiver);
         let what = "`[[known_failure]]`, with double brackets";
         let known_failures = self.list(table.get("known_failure"), what, Self::known_failure);
@@ -68,6 +72,7 @@ impl<'a> Reader<'a> {
             system,
             build,
             timeouts: Timeouts { start_timeout, step_timeout },
+            settle_within: settle_within.map(|time| time.as_nanos() as u64),
             scenarios: self.scenarios(table.get("scenarios"), &folder),
             regressions: folder.join(regressions.as_deref().unwrap_or(REGRESSIONS)),
             options: table.get("options").and_then(|item| self.options(item)).unwrap_or_default(),
@@ -158,19 +163,35 @@ impl<'a> Reader<'a> {
     }
 
     fn waiver(&mut self, item: &Item<'a>) -> Option<Waiver> {
-        let [property, reason] = self.strings(item, ["property", "reason"])?;
+        let [property, reason] = self.strings(item, ["property", "reason"], &[])?;
         Waiver::new(&property?, &reason?, Source::Project).map_err(|error| self.invalid(item, &error)).ok()
     }
 
     fn known_failure(&mut self, item: &Item<'a>) -> Option<KnownFailure> {
-        let [property, cause, reason] = self.strings(item, ["property", "cause", "reason"])?;
+        let [property, cause, reason] = self.strings(item, ["property", "cause", "reason"], &FREQUENCY)?;
+        let recorded = self.frequency(item);
         let known = KnownFailure::new(&property?, &cause?, &reason?, Source::Project);
-        known.map_err(|error| self.invalid(item, &error)).ok()
+        let mut known = known.map_err(|error| self.invalid(item, &error)).ok()?;
+        known.recorded = recorded;
+        Some(known)
     }
 
-    /// The values of a table that has exactly these keys, all with strings.
-    fn strings<const N: usize>(&mut self, item: &Item<'a>, keys: [&str; N]) -> Option<[Option<String>; N]> {
-        self.table(item, &keys)?;
+    /// The frequency of a known failure, which has either both of its keys or neither.
+    fn frequency(&mut self, item: &Item<'a>) -> Option<Frequency> {
+        FREQUENCY.iter().find_map(|key| item.get_ref().get(*key))?;
+        let runs = self.required(item, "runs").and_then(|runs| self.number(runs, 0));
+        let budget = self.required(item, "budget").and_then(|budget| self.number(budget, 1));
+        Some(Frequency::new(runs?, budget?))
+    }
+
+    /// The values of a table that has these keys, all with strings, and may have the `optional` ones.
+    fn strings<const N: usize>(
+        &mut self,
+        item: &Item<'a>,
+        keys: [&str; N],
+        optional: &[&str],
+    ) -> Option<[Option<String>; N]> {
+        self.table(item, &[&keys, optional].concat())?;
         Some(keys.map(|key| self.required(item, key).and_then(|value| self.string(value))))
     }
 

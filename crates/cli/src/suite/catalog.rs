@@ -96,6 +96,7 @@ pub(crate) const ENTRIES: &[Entry] = &[
     campaign("campaign/snapshots", 940, 30).needing(Needs::All(&["snapshot_every"])),
     campaign("campaign/disorder", 3_000, 65),
     campaign("campaign/sizes", 3_300, 18),
+    campaign("campaign/one-node", 250, 3),
     campaign("campaign/aged", 1_100, 12),
     campaign("campaign/membership", 3_900, 40).needing(MEMBERS),
     campaign("campaign/liveness", 11_000, 25),

@@ -45,6 +45,8 @@ pub(crate) struct DocumentJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) causes: Option<CausesJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) checks_run: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exemptions: Option<ExemptionsJson>,
     #[serde(flatten, skip_deserializing)]
     end: Option<End>,
@@ -161,6 +163,7 @@ impl TestReport {
             earlier: record.earlier.iter().map(|one| earlier(one, self.evidence.get(&one.capsule))).collect(),
             hung: record.hung.iter().map(hung).collect(),
             causes: CausesJson::of(&self.causes),
+            checks_run: self.causes.exercised.map(|all| all.names().map(str::to_owned).collect()),
             exemptions: ExemptionsJson::of(&self.exemptions),
             end: Some(End::of(self, false, exit, env)),
             checksum: String::new(),

@@ -29,6 +29,7 @@ use whitewater_campaign::summary::{Expectation, Found, Limit, Summary, Totals};
 use whitewater_campaign::trail::known;
 use whitewater_campaign::twice::Difference;
 use whitewater_campaign::why::Story;
+use whitewater_check::exercised::Exercised;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
 use whitewater_sim::administered::{Orders, Outcomes};
@@ -84,7 +85,8 @@ pub fn restore_report(
     let identity = document.identity.take();
     let regressions = document.regressions.take().map(|all| all.restored(program, &place));
     let suite = document.suite.take();
-    let causes = document.causes.take().map(CausesJson::restored).transpose()?.unwrap_or_default();
+    let mut causes = document.causes.take().map(CausesJson::restored).transpose()?.unwrap_or_default();
+    causes.exercised = document.checks_run.as_deref().map(Exercised::from_names);
     let exemptions =
         document.exemptions.take().map(ExemptionsJson::restored).transpose()?.unwrap_or_default();
     let evidence = document

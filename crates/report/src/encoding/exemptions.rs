@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use whitewater_campaign::fuzz::{CauseCounts, Occurrences};
-use whitewater_check::exemptions::{Cause, Exemptions, KnownFailure, Source, Waiver};
+use whitewater_check::exemptions::{Cause, Exemptions, Frequency, KnownFailure, Source, Waiver};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct WaiverJson {
@@ -30,13 +30,22 @@ pub(crate) struct KnownFailureJson {
     cause: String,
     source: String,
     reason: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recorded: Option<FrequencyJson>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct FrequencyJson {
+    runs: u64,
+    budget: u64,
 }
 
 impl KnownFailureJson {
-    pub(crate) fn of(KnownFailure { cause, source, reason, .. }: &KnownFailure) -> Self {
+    pub(crate) fn of(KnownFailure { cause, source, reason, recorded, .. }: &KnownFailure) -> Self {
         Self {
             property: cause.property().name().to_owned(),
             cause: cause.text().to_owned(),
+            recorded: recorded.map(|Frequency { runs, budget, .. }| FrequencyJson { runs, budget }),
             source: source.name().to_owned(),
             reason: reason.clone(),
         }
@@ -66,7 +75,10 @@ impl ExemptionsJson {
         let waiver =
             |one: &WaiverJson| Waiver::new(&one.property, &one.reason, source(&one.source)?).map_err(invalid);
         let known = |one: &KnownFailureJson| {
-            KnownFailure::new(&one.property, &one.cause, &one.reason, source(&one.source)?).map_err(invalid)
+            let mut known = KnownFailure::new(&one.property, &one.cause, &one.reason, source(&one.source)?)
+                .map_err(invalid)?;
+            known.recorded = one.recorded.map(|recorded| Frequency::new(recorded.runs, recorded.budget));
+            Ok::<_, String>(known)
         };
         let exemptions = Exemptions::new(
             self.waivers.iter().map(waiver).collect::<Result<Vec<_>, _>>()?,
@@ -99,7 +111,7 @@ impl CausesJson {
             let (property, cause) = (cause.property().name().to_owned(), cause.text().to_owned());
             CauseJson { property, cause, runs: count.runs, seed: seed.map(Exact), scenario }
         };
-        (*counts != CauseCounts::default()).then(|| Self {
+        (!counts.known.is_empty() || !counts.new.is_empty()).then(|| Self {
             known: counts.known.iter().map(one).collect(),
             new: counts.new.iter().map(one).collect(),
             known_runs: counts.known_runs,

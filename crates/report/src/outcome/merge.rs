@@ -150,11 +150,13 @@ pub fn of_another_campaign(all: &Record, other: &Record) -> Option<String> {
 
 /// Sources and reasons do not affect runs, so they may differ.
 fn exemptions_differ(mine: &Exemptions, theirs: &Exemptions) -> Option<String> {
-    let covers = |a: &Exemptions, b: &Exemptions| a.known_failures().iter().all(|one| b.knows(&one.cause));
+    let entries = |all: &Exemptions| {
+        Vec::from_iter(all.known_failures().iter().map(|one| (one.cause.clone(), one.recorded)))
+    };
     if mine.waived().ne(theirs.waived()) {
         return Some("the waivers differ".to_owned());
     }
-    (!covers(mine, theirs) || !covers(theirs, mine)).then(|| "the known failures differ".to_owned())
+    (entries(mine) != entries(theirs)).then(|| "the known failures differ".to_owned())
 }
 
 fn add(all: &mut TestReport, mut other: TestReport) {

@@ -1,6 +1,7 @@
 //! The parts of a report about one scenario.
 
 pub mod admin_requests;
+pub mod checks;
 pub mod exemptions;
 pub mod explanation;
 pub mod failure;

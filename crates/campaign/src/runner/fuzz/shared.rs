@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
 use whitewater_check::exemptions::Cause;
+use whitewater_check::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::replica::Unsupported;
@@ -29,6 +30,7 @@ pub(super) struct Finished {
     pub(super) result: Result<(Verdict, Option<Difference>), Unsupported>,
     pub(super) orders: Orders,
     pub(super) causes: Vec<Cause>,
+    pub(super) exercised: Option<Exercised>,
 }
 
 impl Finished {

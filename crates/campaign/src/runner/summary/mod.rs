@@ -123,7 +123,7 @@ pub struct Summary {
     pub bounds: BTreeMap<usize, Limit>,
     /// The violated properties: expected or not, outcome or early.
     pub found: BTreeMap<Property, Found>,
-    /// The properties that could not be observed in at least one run.
+    /// The properties that no run observed.
     pub not_observed: Vec<Property>,
     /// The properties that the system or the user waives. They are not among `not_observed`.
     pub waived: Vec<Property>,
@@ -215,6 +215,7 @@ impl Summary {
             Outcome::Violated => self.violated += 1,
         }
         self.nodes = (self.nodes.0.min(verdict.nodes), self.nodes.1.max(verdict.nodes));
+        self.keep_unobserved(&verdict.not_observed);
         self.totals.merge(&Totals::of(&verdict));
         self.per_run.add(&verdict);
         self.digest = match self.wanted {
@@ -258,6 +259,9 @@ impl Summary {
         self.violated += other.violated;
         other.refused.iter().for_each(|why| self.refuse(why.clone()));
         self.nodes = (self.nodes.0.min(other.nodes.0), self.nodes.1.max(other.nodes.1));
+        if other.totals.runs > 0 {
+            self.keep_unobserved(&other.not_observed);
+        }
         self.totals.merge(&other.totals);
         self.orders.merge(&other.orders);
         self.per_run.merge(&other.per_run);
@@ -274,7 +278,6 @@ impl Summary {
         other.found.iter().for_each(|(property, found)| found.add_to(&mut self.found, *property));
         other.missed_by.iter().for_each(|(what, found)| found.add_to(&mut self.missed_by, what.clone()));
         self.waive(&other.waived);
-        self.cannot_observe(&other.not_observed);
         other.violation.iter().for_each(|verdict| keep_first(&mut self.violation, verdict));
         other.missed.iter().for_each(|verdict| keep_first(&mut self.missed, verdict));
         other.stories.iter().for_each(|(seed, story)| _ = self.stories.insert(*seed, story.clone()));
@@ -289,7 +292,7 @@ impl Summary {
     /// Records properties that the system does not promise.
     pub fn waive(&mut self, properties: &[Property]) {
         add_new(&mut self.waived, properties);
-        self.cannot_observe(&[]);
+        self.not_observed.retain(|property| !self.waived.contains(property));
     }
 
     /// Records that the system refused the scenario, or one of its seeds.
@@ -377,7 +380,6 @@ impl Summary {
         for finding in verdict.found() {
             Found { runs: 1, seed: verdict.seed }.add_to(&mut self.found, finding.property);
         }
-        self.cannot_observe(&verdict.not_observed);
     }
 
     fn miss(&mut self, verdict: &Verdict) {
@@ -386,9 +388,12 @@ impl Summary {
         }
     }
 
-    fn cannot_observe(&mut self, properties: &[Property]) {
-        add_new(&mut self.not_observed, properties);
-        self.not_observed.retain(|property| !self.waived.contains(property));
+    /// Keeps the properties that further runs did not observe either. Call this before counting those runs.
+    fn keep_unobserved(&mut self, properties: &[Property]) {
+        if self.totals.runs == 0 {
+            add_new(&mut self.not_observed, properties);
+        }
+        self.not_observed.retain(|property| properties.contains(property) && !self.waived.contains(property));
     }
 
     /// Keeps the verdict if it is the only one, or the first of its kind.

@@ -7,6 +7,9 @@ use crate::say;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
+use whitewater_check::exercised::Exercised;
+use whitewater_check::property::Property;
+use whitewater_report::checks::basic_gaps;
 use whitewater_report::words::grouped;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::run::{Runner, Settings};
@@ -19,12 +22,13 @@ const SCENARIO: &str = "campaign/small";
 /// How many seeds of it. Each runs twice.
 const SEEDS: u64 = 5;
 
-/// Runs the program without any check of what its nodes do, and returns the line that reports success.
+/// Runs the program without judging what its nodes do. Returns the line that reports success, and one for each
+/// check that the program gives no input.
 pub(crate) fn conform(values: &Values, program: &Listed, stop: &AtomicBool) -> Result<String, Exit> {
     let scenario = load_file(Path::new(SCENARIO), Some(values))?.scenario;
     let overrides = Overrides { system: Some(program.name.to_owned()), bug: None };
     let mut runner = (program.runner)();
-    let (mut events, mut commits) = (0, 0);
+    let (mut events, mut commits, mut exercised) = (0, 0, Exercised::default());
     for seed in 1..=SEEDS {
         if stop.load(Ordering::Relaxed) {
             return Err(Exit::Interrupted);
@@ -33,7 +37,7 @@ pub(crate) fn conform(values: &Values, program: &Listed, stop: &AtomicBool) -> R
         overrides.apply(&mut plan);
         let (first, second) = (run(runner.as_mut(), &plan), run(runner.as_mut(), &plan));
         let (Some(first), Some(second)) = (first, second) else { return Err(Exit::Usage) };
-        if let Some(panicked) = first.violation.as_ref().or(second.violation.as_ref()) {
+        if let Some(panicked) = [&first, &second].iter().find_map(|run| run.found_of(Property::Panicked)) {
             panicked.facts.iter().for_each(|fact| say(format_args!("error: {}", fact.text)));
             return Err(Exit::Usage);
         }
@@ -45,6 +49,7 @@ pub(crate) fn conform(values: &Values, program: &Listed, stop: &AtomicBool) -> R
             ));
             return Err(Exit::Nondeterministic);
         }
+        exercised.merge(runner.exercised().unwrap_or_default());
         events += first.events;
         commits += first.commits;
     }
@@ -52,14 +57,16 @@ pub(crate) fn conform(values: &Values, program: &Listed, stop: &AtomicBool) -> R
         0 => "nothing was committed".to_owned(),
         commits => format!("{} entries were committed", grouped(commits)),
     };
+    let gaps: String = basic_gaps(exercised).iter().map(|gap| format!("  not tested: {gap}\n")).collect();
     Ok(format!(
-        "  ok   {} follows the protocol ({SEEDS} seeds, each run twice, {} events); {works}\n",
+        "  ok   {} follows the protocol ({SEEDS} seeds, each run twice, {} events); {works}\n{gaps}",
         program.version,
         grouped(events)
     ))
 }
 
 fn run(runner: &mut dyn Runner, plan: &Plan) -> Option<Verdict> {
-    let settings = Settings { checks: false, ..Settings::default() };
+    // The checks run only to show which of them get their input.
+    let settings = Settings { goes_on: true, ..Settings::default() };
     runner.run(plan.clone(), &settings).map_err(|why| say(format_args!("error: {why}"))).ok()
 }

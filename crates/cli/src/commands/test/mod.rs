@@ -2,6 +2,7 @@
 
 mod budget;
 mod gaps;
+mod record;
 
 use crate::args::{Common, Test};
 use crate::commands::fuzz::engine::{Campaign, Hooks, jobs};
@@ -45,6 +46,11 @@ fn run(
     stop: &AtomicBool,
 ) -> Result<Exit, Exit> {
     let project = common.project.as_ref();
+    if test.record_known_failures && project.is_none() {
+        let message =
+            "--record-known-failures needs a project file\nhelp: create whitewater.toml, or pass --project";
+        return Err(usage_error(message.to_owned()));
+    }
     let system = system_under_test(test, common, systems)?;
     let budget = Budget::new(test, project, system.name).map_err(usage_error)?;
     let mut probe = Probe::new(system);
@@ -87,7 +93,8 @@ fn run(
         jobs: &all_jobs,
         reports: &test.folder.report_dir,
     };
-    let mut saved = SavedRegressions { target, alone: test.regressions, stop, results: None };
+    let record = project.filter(|_| test.record_known_failures).map(|project| (project, budget.steps));
+    let mut saved = SavedRegressions { target, alone: test.regressions, stop, results: None, record };
     let suite = (!test.regressions).then_some(suite);
     Campaign { args: &args, rows: &rows, suite, common, program, systems, stop }.run(&mut saved)
 }
@@ -227,6 +234,8 @@ struct SavedRegressions<'a> {
     alone: bool,
     stop: &'a AtomicBool,
     results: Option<Retried>,
+    /// The project whose known failures are recorded, and the budget of the suite.
+    record: Option<(&'a Project, u64)>,
 }
 
 impl Hooks for SavedRegressions<'_> {
@@ -237,6 +246,9 @@ impl Hooks for SavedRegressions<'_> {
     fn after(&mut self, report: &mut TestReport) -> Result<(), Exit> {
         if let Some(results) = self.results.take() {
             results.add_to(report);
+        }
+        if let Some((project, budget)) = self.record {
+            record::record(report, project, budget)?;
         }
         regressions::save(report, self.target.common)
     }

@@ -157,6 +157,10 @@ impl TestReport {
                 format!("{} passed with an expected violation", counted(n, "scenario"))
             }),
             unless_zero(saved, |n| format!("{} reproduced", counted(n, "saved failure"))),
+            unless_zero(self.too_frequent().count() as u64, |n| {
+                format!("{} more frequent than recorded", counted(n, "known failure"))
+            }),
+            self.unchecked_remark(),
             self.shortfall().map(|shortfall| shortfall.facts.concat()),
         ];
         remarks.into_iter().flatten().chain(self.waiver_remarks())

@@ -3,7 +3,7 @@
 use crate::encoding::exemptions::KnownFailureJson;
 use crate::outcome::test_report::TestReport;
 use crate::sections::exemptions::{known_failure_entries, known_note, waiver_note};
-use crate::text::format::counted;
+use crate::text::format::{counted, grouped};
 use crate::text::styled::Page;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -22,6 +22,9 @@ pub(super) struct KnownResult {
     known: KnownFailureJson,
     occurred: bool,
     runs: u64,
+    /// The most runs that may match.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limit: Option<u64>,
 }
 
 impl TestReport {
@@ -37,7 +40,11 @@ impl TestReport {
         if causes.is_empty() || !(verbose || self.suggests_known_failures) {
             return page;
         }
-        if causes.len() > MAX_SUGGESTED && !verbose {
+        if self.is_whole_suite() && self.suggests_known_failures && !verbose {
+            let text =
+                "To accept these failures until they are fixed: whitewater test --record-known-failures";
+            page.end_line().plain(text).end_line();
+        } else if causes.len() > MAX_SUGGESTED && !verbose {
             let count = causes.len();
             page.end_line()
                 .plain(format!(
@@ -64,7 +71,7 @@ impl TestReport {
         all
     }
 
-    fn known_failures(&self) -> BTreeSet<&KnownFailure> {
+    pub(super) fn known_failures(&self) -> BTreeSet<&KnownFailure> {
         let of_scenarios = self.record.subjects.iter().map(|subject| subject.scenario.exemptions());
         of_scenarios.chain([&self.exemptions]).flat_map(|one| one.known_failures()).collect()
     }
@@ -81,6 +88,7 @@ impl TestReport {
                 known: KnownFailureJson::of(known),
                 occurred: runs.is_some(),
                 runs: runs.unwrap_or(0),
+                limit: self.limit_of(known),
             }
         };
         self.known_failures().into_iter().map(result).collect()
@@ -97,7 +105,10 @@ impl TestReport {
         let waived = self.waivers().into_iter().map(|waiver| waiver.property);
         let (severe, invariants): (BTreeSet<_>, BTreeSet<_>) =
             waived.partition(|one| one.class() == Class::Outcome || *one == Property::Audit);
-        let known: BTreeSet<&str> = self.ended_by_known_failures().map(|(one, _)| one.name()).collect();
+        let known =
+            self.causes.known.iter().filter(|(_, count)| count.runs > 0).map(|(cause, _)| cause.property());
+        let known: BTreeSet<&str> =
+            known.filter(|one| one.class() == Class::Outcome).map(Property::name).collect();
         let severe: Vec<&str> = severe.into_iter().map(Property::name).collect();
         [
             (!invariants.is_empty())
@@ -111,13 +122,20 @@ impl TestReport {
 
     pub(super) fn exemption_notes(&self) -> Vec<String> {
         let mut notes: Vec<String> = self.waivers().iter().map(waiver_note).collect();
+        // The entries are being replaced, and the command lists the changes.
+        if self.exemptions.accepts_all() {
+            notes.push("every failure that can be listed was accepted (--record-known-failures)".to_owned());
+            return notes;
+        }
         for known in self.known_failures() {
             let status = match self.occurrences(known) {
                 Some(Occurrences { runs, example: Some((seed, name)), .. }) => {
                     let subject = self.record.subjects.iter().find(|one| one.scenario.name() == name);
                     let verb = if known.cause.property().class() == Class::Outcome { "ended" } else { "in" };
                     let file = subject.map_or(name, |one| &one.file);
-                    format!("{verb} {}, such as seed {seed} of {file}", counted(*runs, "run"))
+                    let limit = self.limit_of(known).map(|limit| format!(" (limit {})", grouped(limit)));
+                    let limit = limit.unwrap_or_default();
+                    format!("{verb} {}{limit}, such as seed {seed} of {file}", counted(*runs, "run"))
                 }
                 Some(_) => "in a saved failure".to_owned(),
                 None if self.has_only_regressions() => {
@@ -128,6 +146,20 @@ impl TestReport {
             };
             notes.push(known_note(known, &status));
         }
+        notes.extend(self.unbounded_note());
         notes
+    }
+
+    /// Counts the entries that accept any number of runs here.
+    fn unbounded_note(&self) -> Option<String> {
+        let unbounded: Vec<_> =
+            self.known_failures().into_iter().filter(|one| self.limit_of(one).is_none()).collect();
+        let remedy = match unbounded.iter().any(|one| one.recorded.is_none()) {
+            true => "`whitewater test --record-known-failures` sets limits in whitewater.toml",
+            false => "limits apply only to `whitewater test`",
+        };
+        let count = counted(unbounded.len() as u64, "unbounded known failure");
+        (!unbounded.is_empty() && !self.has_only_regressions())
+            .then(|| format!("{count} would hide any number of runs with the same cause; {remedy}"))
     }
 }

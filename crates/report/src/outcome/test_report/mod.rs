@@ -4,6 +4,8 @@
 
 mod conclusion;
 mod exemptions;
+mod frequency;
+mod observed;
 mod problems;
 mod regressions;
 mod suite;

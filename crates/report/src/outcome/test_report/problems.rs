@@ -18,6 +18,7 @@ impl TestReport {
             .map(|one| self.saved_failure(one))
             .chain(regressions)
             .chain(hung)
+            .chain(self.too_frequent().map(|(_, kind)| kind))
             .chain(self.shortfall())
             .collect()
     }

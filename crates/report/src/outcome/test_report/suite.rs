@@ -11,21 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
+use whitewater_check::exercised::Check;
 use whitewater_check::markers::Marker;
-use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::measure::{Histogram, Measure};
 
 /// The scenario whose clients only read.
 const READS: &str = "suite/reads";
-
-/// Invariants that every run exercises, provided that the system describes its messages and state.
-const NEED_DESCRIPTIONS: [Property; 4] = [
-    Property::ElectedByAQuorum,
-    Property::CommittedByTheRule,
-    Property::OneVoteATerm,
-    Property::PersistBeforeSend,
-];
 
 /// How `whitewater test` chose its runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +41,10 @@ impl Suite {
     pub fn new(profile: &str, budget: u64, first_seed: u64) -> Self {
         let (profile, first_seed) = (profile.to_owned(), first_seed.to_string());
         Self { profile, budget, first_seed, not_tested: Vec::new() }
+    }
+
+    pub(super) fn budget(&self) -> u64 {
+        self.budget
     }
 
     /// Records something that is not tested, and how to get it tested.
@@ -123,7 +119,8 @@ impl TestReport {
             subject.scenario.plan(subject.seeds.first()).settles
                 && summary.totals.runs > summary.totals.impossible + summary.totals.stalled
         };
-        if !self.ran().any(recovered) {
+        // A run that a known failure ended is neither stalled nor excused, but it did not recover either.
+        if !self.ran().any(recovered) || self.never_ran(Check::Recovery) {
             return Some("no run passed the liveness check".to_owned());
         }
         let (subject, summary) = self.ran().find(|(subject, _)| subject.file == READS)?;
@@ -145,16 +142,15 @@ impl TestReport {
             true => format!("{name}={min}"),
             false => format!("{name}={min}..{max}"),
         };
-        let options = Suite::options(self.ran().map(|(subject, _)| subject));
+        list("tested", "", self.checked_features(), "");
+        let mut options = Suite::options(self.ran().map(|(subject, _)| subject));
+        self.unchecked_features()
+            .filter_map(|feature| feature.option)
+            .for_each(|name| _ = options.remove(name));
         list("tested", "options drawn from ", options.into_iter().map(range).collect(), "");
-        if self.scope == Shard::WHOLE && self.ran().next().is_some() && self.unfinished().all(|n| n == 0) {
+        if self.is_whole_suite() {
             list("not reached", "", self.not_reached(), "");
-            // A summary lists what any one run did not observe, so only fault-free runs are conclusive.
-            let calm = self.ran().find(|(subject, one)| subject.file == READS && one.held == one.totals.runs);
-            let unobserved =
-                |property: &Property| calm.is_some_and(|one| one.1.not_observed.contains(property));
-            let names = NEED_DESCRIPTIONS.into_iter().filter(unobserved).map(|one| one.name().to_owned());
-            list("not tested", "", names.collect(), "; report the kind, term and result of each message");
+            lines.extend(self.unchecked().into_iter().map(|line| ("not tested", line)));
         }
         lines.extend(
             suite.not_tested.iter().map(|gap| ("not tested", format!("{}; {}", gap.what, gap.remedy))),
@@ -162,7 +158,7 @@ impl TestReport {
         lines
     }
 
-    fn ran(&self) -> impl Iterator<Item = (&Subject, &Summary)> {
+    pub(super) fn ran(&self) -> impl Iterator<Item = (&Subject, &Summary)> {
         self.record.results().into_iter().filter(|(_, summary)| summary.totals.runs > 0)
     }
 

@@ -46,6 +46,7 @@ impl TestReport {
         page.append(self.suggested_known_failures(verbose));
         let mut failures = failures(&results, groups, earlier, verbose);
         failures.extend(hung.chunks(1).map(|one| (Severity::Panic, failure_groups::hung(program, one))));
+        failures.extend(self.frequency_failures());
         failures.splice(..0, self.regressions.iter().flat_map(Regressions::failures));
         page.append(worst_last(failures)).append(self.closing_lines());
         page

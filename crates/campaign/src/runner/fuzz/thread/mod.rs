@@ -128,7 +128,14 @@ impl Thread<'_> {
         let run = move |runner: &mut dyn Runner| {
             runner.exempt(&exemptions);
             let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
-            Finished { job, seed, result, orders: runner.orders(), causes: runner.causes() }
+            Finished {
+                job,
+                seed,
+                result,
+                orders: runner.orders(),
+                causes: runner.causes(),
+                exercised: runner.exercised(),
+            }
         };
         self.interleaved.start(turn, || self.worker.new_runner(&batch), run);
     }
@@ -166,7 +173,14 @@ impl Thread<'_> {
         });
         let orders = std::mem::take(&mut self.worker.orders);
         let causes = std::mem::take(&mut self.worker.causes);
-        (!self.worker.is_left()).then_some(Finished { job, seed, result, orders, causes })
+        (!self.worker.is_left()).then_some(Finished {
+            job,
+            seed,
+            result,
+            orders,
+            causes,
+            exercised: self.worker.exercised,
+        })
     }
 
     /// Shows the caller's watchdog which seed `work` is running.

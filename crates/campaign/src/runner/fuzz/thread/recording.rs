@@ -19,7 +19,10 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 
 impl Thread<'_> {
     /// Adds a run to the results. Returns true if it failed.
-    pub(super) fn record(&mut self, Finished { job, seed, result, orders, causes }: Finished) -> bool {
+    pub(super) fn record(
+        &mut self,
+        Finished { job, seed, result, orders, causes, exercised }: Finished,
+    ) -> bool {
         let (shared, state) = (self.shared, self.state);
         let batch = shared.jobs[job].batch();
         let (verdict, mut difference) = match result {
@@ -43,6 +46,7 @@ impl Thread<'_> {
             difference = difference.or(again);
         }
         shared.causes.add(batch.scenario, &verdict, causes);
+        shared.causes.add_exercised(exercised);
         state.done.fetch_add(1, Ordering::Relaxed);
         state.time.fetch_add(verdict.time, Ordering::Relaxed);
         state.unmet.fetch_add(u64::from(outcome == Outcome::Unmet), Ordering::Relaxed);
