@@ -239,6 +239,68 @@ fn a_failed_build_or_an_invalid_file_leaves_no_earlier_pass() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn any_failing_line_fails_the_build() {
+    for lines in
+        ["false", "false && true", "false; true", "true\n# a comment\n\nif true; then\nfalse\ntrue\nfi"]
+    {
+        let folder = project("build-lines", &format!("build = '''\n{lines}\ntouch built\n'''"));
+        assert_has(&run(&folder, "run brief", 2), &["the build failed"]);
+        assert!(!folder.join("built").exists(), "{lines}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn the_lines_of_a_build_form_one_script() {
+    let script = "cd sub\nword=a\nfalse || true\nfor n in 1 2\ndo\necho $word$n \\\n  b\ndone >out &&\n\
+                  cat >>out <<END\nc\nd\nEND\necho 'e\nf' >>out # the end";
+    let folder = project("build-script", &format!("build = '''\n{script}\n'''"));
+    run(&folder, "run brief", 0);
+    assert_eq!(fs::read_to_string(folder.join("sub/out")).unwrap(), "a1 b\na2 b\nc\nd\ne\nf\n");
+}
+
+#[test]
+fn a_project_file_in_a_subfolder_is_named_beside_the_result() {
+    let files = [(".git", ""), ("services/my raft/whitewater.toml", EXTERNAL), ("brief.json", BRIEF)];
+    let folder = folder_with("project-below", &files);
+    let file = format!("'{}'", Path::new("services").join("my raft").join("whitewater.toml").display());
+    let text = run(&folder, "test -q -k reads --budget 1", 0);
+    assert_has(text.lines().nth_back(1).unwrap(), &["not tested: ", &format!("--project {file}")]);
+    assert_has(&fs::read_to_string(folder.join("reports/latest/junit.xml")).unwrap(), &["my raft"]);
+    for line in ["test -q -k reads --budget 1", "fuzz brief.json --seed 1", "run brief.json"] {
+        assert_has(&run(&folder, line, 0), &[&format!("warning: {file} is NOT USED")]);
+        for choice in ["--no-project", "--system noraft"] {
+            assert!(!run(&folder, &format!("{line} {choice}"), 0).contains("my raft"), "{line} {choice}");
+        }
+    }
+    run(&folder, "test --project whitewater.toml", 2);
+}
+
+#[cfg(unix)]
+#[test]
+fn a_full_disk_leaves_no_earlier_pass() {
+    let folder = project("full-disk", "");
+    run(&folder, "fuzz brief --seed 1 --report-dir shard", 0);
+    for line in ["fuzz brief --seed 1", "test -k reads --budget 1", "merge shard"] {
+        for format in ["json", "junit"] {
+            let line = format!("{line} --format {format} -o result");
+            run(&folder, &line, 0);
+            let output = crate::common::limited("-f 0", &Vec::from_iter(line.split(' ')))
+                .current_dir(&folder)
+                .output()
+                .unwrap();
+            assert_eq!(output.status.code(), Some(74), "{line}: {output:?}");
+            let sheets =
+                ["summary.json", "summary.md", "junit.xml"].map(|name| format!("reports/latest/{name}"));
+            for file in sheets.iter().map(String::as_str).chain(["result"]) {
+                assert!(!folder.join(file).exists(), "{line}: {file}");
+            }
+        }
+    }
+}
+
 #[test]
 fn a_skeleton_extends_an_existing_gitignore() {
     let folder = folder_with("project-new", &[("mine/.gitignore", "__pycache__\r\n*.log")]);
