@@ -25,16 +25,17 @@ pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
     let began = Instant::now();
     let files: Vec<PathBuf> = merge.shards.iter().flat_map(|place| summaries(place)).collect();
     let root = &merge.folder.report_dir;
+    // However this command ends, an earlier pass must not remain, unless it is one of the shards.
+    let previous = root.join("latest/summary.json").canonicalize().ok();
+    if previous.is_none() || files.iter().all(|input| input.canonicalize().ok() != previous) {
+        invalidate(root, None, program);
+    }
     let warn = |doubt| say(format_args!("warning: {doubt}"));
     let mut report =
         match merged_reports(files.iter().map(|file| current(read(file, program)?, common)), warn) {
             Ok(report) => report,
             Err(why) => {
                 say(format_args!("error: {why}"));
-                let previous = root.join("latest/summary.json").canonicalize().ok();
-                if files.iter().all(|input| input.canonicalize().ok() != previous) {
-                    invalidate(root, None, program);
-                }
                 return Exit::Usage;
             }
         };

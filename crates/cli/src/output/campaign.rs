@@ -46,7 +46,7 @@ impl Told<'_> {
             RunFormat::Github => output.text(&self.common.github.document(self.report)),
         }
         let taken = self.format != RunFormat::Human && output.is_standard();
-        output.finish().and(self.common.github.tell(taken, self.report))
+        output.finish_result().and(self.common.github.tell(taken, self.report))
     }
 
     /// The lines of JSON after those of [`Live`]: one for each scenario, one for each group of failures, and the end.

@@ -96,6 +96,13 @@ impl Output {
         }
     }
 
+    /// Like [`Output::finish`], for the result of a test. If its file cannot be written, an earlier result does
+    /// not remain there.
+    pub(crate) fn finish_result(self) -> Result<(), Exit> {
+        let file = if let Place::Whole { file, .. } = &self.place { Some(file.clone()) } else { None };
+        self.finish().inspect_err(|_| file.iter().for_each(|file| invalidate::discard(file)))
+    }
+
     /// Ends the output. Returns `exit` if there was no error.
     pub(crate) fn end(self, exit: Exit) -> Exit {
         self.finish().err().unwrap_or(exit)

@@ -17,6 +17,9 @@ use whitewater_report::json::Env;
 use whitewater_report::result::TestReport;
 use whitewater_report::{junit, markdown};
 
+/// The files in `latest` that describe the result.
+pub(super) const SHEETS: [&str; 4] = ["summary.json", "env.json", "summary.md", "junit.xml"];
+
 /// The folder of campaigns.
 #[derive(Clone, Debug)]
 pub(crate) struct Folder {
@@ -76,11 +79,11 @@ impl Folder {
     ///
     /// Returns an error if the report cannot be written. The last report is then still there.
     pub(crate) fn report(&self, report: &TestReport, env: &Env) -> io::Result<()> {
-        let sheets = [
-            ("summary.json", report.document(report.status().exit_code(), None)),
-            ("env.json", env.text()),
-            ("summary.md", markdown::report_within(report, markdown::LARGEST)),
-            ("junit.xml", junit::report(report)),
+        let texts: [String; SHEETS.len()] = [
+            report.document(report.status().exit_code(), None),
+            env.text(),
+            markdown::report_within(report, markdown::LARGEST),
+            junit::report(report),
         ];
         let saved = report.record.earlier.iter().filter(|one| one.fate == Fate::Fails).map(|one| &one.path);
         let found = report.record.groups.iter().filter_map(|group| group.capsule.as_ref());
@@ -93,7 +96,7 @@ impl Folder {
         let (fresh, old) = (staging.path().join("new"), staging.path().join("old"));
         let latest = self.root.join("latest");
         fs::create_dir_all(fresh.join("failures"))?;
-        for (name, text) in sheets {
+        for (name, text) in SHEETS.iter().zip(texts) {
             write(&fresh.join(name), text)?;
         }
         for capsule in capsules {

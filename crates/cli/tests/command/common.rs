@@ -50,11 +50,16 @@ pub(crate) fn process(args: &[&str]) -> Command {
 
 /// Like [`process`], but on Unix it is killed after `seconds` of CPU time. Waiting for a core does not count.
 pub(crate) fn cpu_limited(seconds: u32, args: &[&str]) -> Command {
+    limited(&format!("-t {seconds}"), args)
+}
+
+/// Like [`process`], but on Unix with these arguments of `ulimit`. A write beyond `-f` fails, as on a full disk.
+pub(crate) fn limited(limit: &str, args: &[&str]) -> Command {
     if !cfg!(unix) {
         return process(args);
     }
     let mut shell = Command::new("sh");
-    let script = format!(r#"ulimit -t {seconds} && exec "$0" "$@""#);
+    let script = format!(r#"trap '' XFSZ; ulimit {limit} && exec "$0" "$@""#);
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_whitewater")]);
     isolated(shell, args)
 }

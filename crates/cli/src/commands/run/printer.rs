@@ -101,7 +101,7 @@ impl<'a> Printer<'a> {
             RunFormat::Github => self.output.text(&self.github.document(report)),
         }
         let taken = self.format != RunFormat::Human && self.output.is_standard();
-        let written = self.output.finish();
+        let written = self.output.finish_result();
         written.and(self.github.tell(taken, report))
     }
 }
