@@ -55,7 +55,7 @@ impl Found {
     /// See [`read`].
     pub(crate) fn read(&self) -> Result<String, Box<Trouble>> {
         if let Some(Ok(text)) =
-            suite::fitted(&self.path.to_string_lossy(), &SYSTEMS[0]).filter(|_| !self.path.exists())
+            suite::fitted(&self.path.to_string_lossy(), &SYSTEMS[0], true).filter(|_| !self.path.exists())
         {
             return Ok(text);
         }

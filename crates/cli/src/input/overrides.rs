@@ -56,7 +56,7 @@ impl Values {
 
     /// The text of a scenario such as `suite/small` for the system under test, or why it cannot run.
     pub(super) fn suite_text(&self, name: &str) -> Option<Result<String, String>> {
-        suite::fitted(name, &self.selected)
+        suite::fitted(name, &self.selected, has_default_conditions(&self.changes))
     }
 
     /// Parses a scenario with all values. Also returns why the project's system cannot run it, if so.
@@ -122,6 +122,15 @@ impl Values {
         let system = self.system.iter().filter(|_| fits());
         system.chain(&self.settings).cloned().collect()
     }
+}
+
+/// Returns true if the suite runs with the options and the network for which its performance bounds were
+/// measured. Other values can be slower and still correct.
+pub(crate) fn has_default_conditions(changes: &Changes) -> bool {
+    // These settings change how runs are judged, not what happens in them.
+    let is_neutral = |setting: &String| ["min_runs", "expect"].iter().any(|field| setting.starts_with(field));
+    changes.project.as_ref().is_none_or(|project| project.options.is_empty() && !project.ordered_links)
+        && changes.settings.iter().all(is_neutral)
 }
 
 /// Replaces the value `on` or `off` by `true` or `false`, except in fields that hold free text.

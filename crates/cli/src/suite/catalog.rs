@@ -149,7 +149,7 @@ impl Entry {
     }
 
     /// Returns true if the scenario's performance bounds apply. They were measured for the built-in Raft.
-    pub(super) fn keeps_bounds(&self, system: &str) -> bool {
+    pub(crate) fn keeps_bounds(&self, system: &str) -> bool {
         self.source == "campaign/liveness" && system == SYSTEM
     }
 

@@ -12,7 +12,7 @@ use whitewater_systems::bugs::SYSTEM;
 const MAX_INITIAL_ENTRIES: u64 = 1_000;
 
 /// The text of the fitted scenario, or why the system cannot run it.
-pub(super) fn fit(entry: &Entry, probe: &mut Probe) -> Result<String, String> {
+pub(super) fn fit(entry: &Entry, probe: &mut Probe, has_default_conditions: bool) -> Result<String, String> {
     if let Some(missing) = entry.missing(probe) {
         return Err(format!("this scenario needs {missing}, which the system does not declare"));
     }
@@ -22,7 +22,7 @@ pub(super) fn fit(entry: &Entry, probe: &mut Probe) -> Result<String, String> {
     fields.remove("$schema");
     fields.remove("seeds");
     // Expectations are tuned to the built-in node. The properties and the liveness check apply to every Raft.
-    if !entry.keeps_bounds(probe.system) {
+    if !(entry.keeps_bounds(probe.system) && has_default_conditions) {
         fields.remove("expect");
     }
     let mut file = Value::Object(fields);

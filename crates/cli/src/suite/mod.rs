@@ -23,8 +23,13 @@ pub(crate) fn contains(name: &str) -> bool {
 }
 
 /// The text of a scenario for this system, or why it cannot run there. `None` if the name is unknown.
-pub(crate) fn fitted(name: &str, system: &Listed) -> Option<Result<String, String>> {
-    entry(name).map(|entry| fit::fit(entry, &mut Probe::new(system)))
+/// It has performance bounds only with `has_default_conditions`.
+pub(crate) fn fitted(
+    name: &str,
+    system: &Listed,
+    has_default_conditions: bool,
+) -> Option<Result<String, String>> {
+    entry(name).map(|entry| fit::fit(entry, &mut Probe::new(system), has_default_conditions))
 }
 
 #[cfg(test)]
@@ -39,7 +44,7 @@ mod tests {
     #[test]
     fn every_system_accepts_its_fitted_scenarios() {
         for system in SYSTEMS {
-            for text in ENTRIES.iter().filter_map(|entry| fitted(&entry.path(), system)?.ok()) {
+            for text in ENTRIES.iter().filter_map(|entry| fitted(&entry.path(), system, true)?.ok()) {
                 let scenario = Scenario::parse("fitted", &text).unwrap();
                 assert_eq!(misfits(&scenario, system.runner), [], "{}: {text}", system.name);
             }
@@ -49,7 +54,7 @@ mod tests {
     #[test]
     fn the_built_in_raft_passes_every_entry_at_roughly_its_cost() {
         for entry in ENTRIES {
-            let text = fitted(&entry.path(), &SYSTEMS[0]).unwrap().unwrap();
+            let text = fitted(&entry.path(), &SYSTEMS[0], true).unwrap().unwrap();
             let scenario = Scenario::parse("fitted", &text).unwrap();
             let run = |seed| {
                 let verdict = (SYSTEMS[0].runner)().run(scenario.plan(seed), &Settings::default()).unwrap();

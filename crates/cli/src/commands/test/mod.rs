@@ -12,7 +12,7 @@ use crate::commands::test::budget::Budget;
 use crate::exit::Exit;
 use crate::input::batches::{Row, prepare, rows};
 use crate::input::load::Loaded;
-use crate::input::overrides::own_system;
+use crate::input::overrides::{has_default_conditions, own_system};
 use crate::input::systems::selected;
 use crate::project::Project;
 use crate::say;
@@ -84,6 +84,16 @@ fn run(
         select(&mut rows, supported - entries.len(), test, &budget, &mut suite)?;
         check_words(test, &loaded)?;
         announce(&rows, test, &budget, common);
+    }
+    let has_bounds =
+        |row: &Row<'_>| suite::entry(&row.subject.file).is_some_and(|entry| entry.keeps_bounds(system.name));
+    if !has_default_conditions(&test.changes) && rows.iter().any(has_bounds) {
+        suite.omit("performance bounds", "they apply only without [options], [assume] and --set");
+    }
+    // This comes last, so that it is the line above the result.
+    if let Some(file) = &common.unused_project {
+        let file = quoted(&file.to_string_lossy());
+        suite.omit(format!("THE SYSTEM IN {file}"), format!("pass --project {file}"));
     }
     let target = Target {
         asked: &asked,

@@ -141,3 +141,21 @@ fn overrides_need_to_fit_only_the_selected_scenarios_and_save_no_stall() {
     let typo = call(&folder, &format!("{line} -k tpyo"));
     assert!(typo.status.code() == Some(2) && stderr(&typo).contains("tpyo matches no"), "{typo:?}");
 }
+
+#[test]
+fn performance_bounds_apply_only_under_the_conditions_of_their_measurement() {
+    for (project, more, has_bounds) in [
+        ("", "", true),
+        ("[options]\ncheck_quorum = true", "", false),
+        ("[assume]\nordered_links = true", "", false),
+        ("", " --set network.latency=20ms", false),
+    ] {
+        let folder = folder_with("suite-bounds", &[("whitewater.toml", project)]);
+        let run = stdout(&call(&folder, &format!("run suite/liveness -v{more}")));
+        assert_eq!(run.contains("expect failover time"), has_bounds, "{project}{more}: {run}");
+        if !has_bounds {
+            let test = stdout(&call(&folder, &format!("test -k liveness --budget 1{more}")));
+            assert!(test.contains("not tested: performance bounds") && test.contains("PASSED"), "{test}");
+        }
+    }
+}
