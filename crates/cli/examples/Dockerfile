@@ -11,5 +11,5 @@ FROM python:3-slim-bookworm
 COPY --from=build /installed/bin/whitewater /usr/local/bin/whitewater
 WORKDIR /project
 COPY . .
-# Runs the project's build once for all pods, and fails early if the project file or the program is broken.
-RUN whitewater check
+# Builds the project once for all pods, and fails early if the project file or the program is missing or broken.
+RUN whitewater check --project whitewater.toml

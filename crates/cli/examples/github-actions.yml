@@ -4,7 +4,8 @@
 # Setup:
 # 1. Copy this file to .github/workflows/whitewater.yml in your repository.
 # 2. Replace OWNER and COMMIT in INSTALL below. The same command installs `whitewater` locally.
-# 3. Commit a whitewater.toml, such as `program = "python3 raft.py"`. Without it, the built-in Raft is tested.
+# 3. Commit a whitewater.toml, such as `program = "python3 raft.py"`. If it is not at the root of the
+#    repository, correct the path after --project below. A wrong path fails the build.
 #    If your program needs a toolchain or packages, install them in the `test` job.
 #
 # The summary of a failed build has a command that reproduces each failure. Before you run it, download the
@@ -26,9 +27,9 @@ env:
   # To test your own Raft with the crate from `whitewater init`, use these two instead:
   #   INSTALL: cargo install --locked --path path/to/its/crate
   #   COMMAND: its-name
-  # Add `--project DIR` if whitewater.toml is not at the root of the repository.
-  PUSH_OPTIONS: --profile ci
-  NIGHTLY_OPTIONS: --profile nightly
+  # Keep --project: without it, a missing project file would test the built-in Raft, and pass.
+  PUSH_OPTIONS: --profile ci --project whitewater.toml
+  NIGHTLY_OPTIONS: --profile nightly --project whitewater.toml
 
 jobs:
   # Builds the command once, for all machines.

@@ -47,8 +47,8 @@ spec:
             - |
               # Forward an eviction's SIGTERM, so that Whitewater saves its progress.
               trap 'kill $!; wait $!; exit 143' TERM
-              whitewater test --profile nightly --first-seed 1 --no-build --shard auto/8 --resume \
-                --report-dir "/campaign/shards/$JOB_COMPLETION_INDEX" &
+              whitewater test --project whitewater.toml --profile nightly --first-seed 1 --no-build \
+                --shard auto/8 --resume --report-dir "/campaign/shards/$JOB_COMPLETION_INDEX" &
               wait $!
               code=$?
               # These codes are test results, which the merge reports. They must not restart the pod.

@@ -106,7 +106,20 @@ fn prepare(mut asked: Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
     let done = catch_unwind(AssertUnwindSafe(|| {
         let started = startup::open_project(&mut asked, stop)
             .and_then(|()| startup::start_systems(&mut asked, systems));
-        started.map_or_else(|exit| exit, |systems| obey(&asked, &systems, stop))
+        let systems = match started {
+            Ok(systems) => systems,
+            Err(exit) => return exit,
+        };
+        asked.args.common.unused_project = startup::unused_project(&mut asked.args, &systems);
+        // A campaign can take hours, so its user needs to know now. A reader of a CI log looks at the end.
+        if matches!(asked.args.command, Command::Test(_) | Command::Fuzz(_)) {
+            startup::warn_of_unused_project(&asked.args.common);
+        }
+        let exit = obey(&asked, &systems, stop);
+        if exit == Exit::Held {
+            startup::warn_of_unused_project(&asked.args.common);
+        }
+        exit
     }));
     if asked.args.common.program.is_some() {
         program::end_all();

@@ -1,14 +1,15 @@
 //! Everything that precedes a command: applying the project file, building, and starting the program.
 
 use crate::args::choices::Topic;
-use crate::args::{Args, Command};
+use crate::args::{Args, Command, Common};
 use crate::exit::Exit;
 use crate::files::error::Trouble;
 use crate::files::one;
+use crate::input::overrides::own_system;
 use crate::input::systems::selected;
 use crate::output::invalidate::invalidate;
 use crate::project::build::build;
-use crate::project::discover::discover;
+use crate::project::discover::{discover, in_subfolder};
 use crate::project::{FILE_NAME, Project};
 use crate::{Asked, program, say};
 use std::path::{Path, PathBuf};
@@ -94,6 +95,31 @@ pub(crate) fn start_systems(asked: &mut Asked, systems: &[Listed]) -> Result<Vec
         }
     }
     Ok(systems)
+}
+
+/// A project file in a subfolder, if the command falls back to the built-in Raft without the user's choice.
+pub(crate) fn unused_project(Args { command, common }: &mut Args, systems: &[Listed]) -> Option<PathBuf> {
+    let gives_verdict = matches!(
+        command,
+        Command::Test(_) | Command::Fuzz(_) | Command::Run(_) | Command::Explore(_) | Command::Check(_)
+    );
+    let changes = command.changes().filter(|_| gives_verdict)?;
+    let is_chosen = common.project.is_some()
+        || common.project_flags.project.is_some()
+        || common.project_flags.no_project
+        || common.program.is_some()
+        || changes.system.is_some()
+        || !changes.bugs.is_empty()
+        || own_system(systems).is_some();
+    if is_chosen { None } else { in_subfolder() }
+}
+
+/// Warns that the system of [`unused_project`] is not the one under test.
+pub(crate) fn warn_of_unused_project(common: &Common) {
+    let Some(file) = &common.unused_project else { return };
+    let file = quoted(&file.to_string_lossy());
+    say(format_args!("warning: {file} is NOT USED, because it is in a subfolder; its system is not tested"));
+    say(format_args!("help: pass `--project {file}`, or `--no-project` to test the built-in Raft"));
 }
 
 /// The path of the project file, if the command uses one. Printed commands repeat the flag that selected it.

@@ -2,7 +2,14 @@
 
 use crate::files::error::Trouble;
 use crate::project::FILE_NAME;
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
+
+/// How many directory entries the search of subfolders reads, so that it is quick in a home directory.
+const MAX_ENTRIES: usize = 20_000;
+
+/// Folders that the search of subfolders skips.
+const GENERATED: [&str; 6] = [".git", ".hg", ".jj", ".cache", "target", "node_modules"];
 
 /// The nearest project file, relative to the current directory.
 ///
@@ -30,6 +37,27 @@ pub(crate) fn discover() -> Result<Option<PathBuf>, Box<Trouble>> {
         folder.push("..");
     }
     Ok(None)
+}
+
+/// The project file in the nearest subfolder of the current directory. It is never used, only reported.
+pub(crate) fn in_subfolder() -> Option<PathBuf> {
+    let (mut folders, mut budget) = (VecDeque::from([PathBuf::new()]), MAX_ENTRIES);
+    while let Some(folder) = folders.pop_front() {
+        let file = folder.join(FILE_NAME);
+        if file.is_file() {
+            return Some(file);
+        }
+        let entries = folder.join(".").read_dir().into_iter().flatten().flatten();
+        let entries = Vec::from_iter(entries.take(budget));
+        budget -= entries.len();
+        // Links are not followed: they can form cycles, or lead out of the repository.
+        let subfolders = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+        let mut names = Vec::from_iter(subfolders.map(|entry| entry.file_name()));
+        names.retain(|name| GENERATED.iter().all(|generated| name != generated));
+        names.sort();
+        folders.extend(names.iter().map(|name| folder.join(name)));
+    }
+    None
 }
 
 /// Checks the owner of the file, and of its target if it is a link. This also applies inside a repository,

@@ -196,3 +196,19 @@ fn a_kubernetes_pod_fails_only_without_a_result_and_evictions_do_not_count() {
         assert_eq!(status.unwrap().code(), Some(code), "{body}");
     }
 }
+
+#[test]
+fn every_template_names_the_project_file() {
+    let options = workflow(TO_COPY)["env"].clone();
+    let mut lines =
+        Vec::from(["PUSH_OPTIONS", "NIGHTLY_OPTIONS"].map(|name| options[name].as_str().unwrap().to_owned()));
+    for file in ["Dockerfile", "kubernetes.yml", "slurm.sh"] {
+        let text = fs::read_to_string(Path::new(ROOT).join("crates/cli/examples").join(file)).unwrap();
+        let is_command = |line: &&str| {
+            !line.starts_with('#')
+                && ["whitewater test", "whitewater check"].iter().any(|it| line.contains(it))
+        };
+        lines.push(text.lines().find(is_command).unwrap().to_owned());
+    }
+    lines.iter().for_each(|line| assert!(line.contains("--project "), "{line}"));
+}

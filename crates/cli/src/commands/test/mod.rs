@@ -21,7 +21,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_campaign::fuzz::How;
 use whitewater_campaign::shard::Shard;
 use whitewater_report::result::{Suite, TestReport};
-use whitewater_report::subject::announcement;
+use whitewater_report::subject::{announcement, quoted};
 use whitewater_report::words::counted;
 use whitewater_sim::predicate::nearest;
 use whitewater_sim::scenario::{Seeds, fields};
@@ -119,8 +119,13 @@ fn system_under_test<'a>(test: &Test, common: &Common, systems: &'a [Listed]) ->
     let chosen = chosen.or(own_system(systems));
     if chosen.is_none() && test.changes.bugs.is_empty() {
         let why = if common.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
-        say(format_args!("note: {why}, so this tests the built-in Raft"));
-        say("help: to test your own, put `program = \"COMMAND\"` in whitewater.toml");
+        let level =
+            if common.project.is_some() || common.project_flags.no_project { "note" } else { "warning" };
+        say(format_args!("{level}: {why}, so this tests the built-in Raft"));
+        // A project file in a subfolder has its own remedy.
+        if common.unused_project.is_none() {
+            say("help: to test your own, put `program = \"COMMAND\"` in whitewater.toml");
+        }
     }
     selected(&test.changes, systems)
 }
