@@ -8,7 +8,8 @@ use crate::atomic_file::{ready, write};
 use crate::commands::fuzz::attempts::own_plan;
 use crate::commands::regressions::folder::{location, original_of};
 use crate::exit::Exit;
-use crate::files::read;
+use crate::files::{find, read};
+use crate::output::capsule_store::file_name;
 use crate::output::verdict_on;
 use crate::say;
 use std::cmp::Reverse;
@@ -94,18 +95,19 @@ fn plan_of(record: &Record, file: &str, seed: u64) -> Option<Plan> {
 
 /// The files of a regression test.
 struct NewTest {
-    name: String,
+    /// The failure and a hash of the run before shrinking. Every file name of this run starts with it.
+    prefix: String,
     text: String,
     original: Option<String>,
 }
 
 impl NewTest {
-    /// A test without a capsule. Its name depends only on this run, so not on how far shrinking got.
+    /// A test without a capsule.
     fn of_run(failure: &str, plan: &Plan) -> Self {
         let about = format!("Seed {} of `{}`, which failed ({failure}).", plan.seed, plan.name);
         let text = Scenario::written(plan, None, &about);
-        let name = format!("{}-{:08x}.json", failure.replace('_', "-"), crc32fast::hash(text.as_bytes()));
-        Self { name, text, original: None }
+        let prefix = format!("{}-{:08x}", failure.replace('_', "-"), crc32fast::hash(text.as_bytes()));
+        Self { prefix, text, original: None }
     }
 
     fn of_group(record: &Record, group: &Group) -> Option<Self> {
@@ -121,15 +123,23 @@ impl NewTest {
         let found = Found { system: None, ladder: None, facts, ..found.clone() };
         let text =
             Scenario::written_with(&own_plan(capsule), Some(&found), capsule.about(), capsule.exemptions());
-        Some(Self { name: run.name, text, original: found.shrunk_from.is_some().then_some(run.text) })
+        Some(Self { prefix: run.prefix, text, original: found.shrunk_from.is_some().then_some(run.text) })
     }
 
-    /// Returns the path of the test, unless it exists already.
+    /// Returns true if the folder has a test of this run, however it was shrunk.
+    fn is_saved_in(&self, folder: &Path) -> bool {
+        let is_of_run = |name: &str| name.starts_with(&self.prefix) && !name.ends_with(".original.json");
+        find(&[folder.to_owned()]).found.iter().any(|found| is_of_run(&file_name(&found.path)))
+    }
+
+    /// Returns the path of the test, unless its run is saved already.
     fn write(&self, folder: &Path) -> io::Result<Option<PathBuf>> {
-        let file = folder.join(&self.name);
-        if file.exists() {
+        if self.is_saved_in(folder) {
             return Ok(None);
         }
+        // Two branches can shrink one run differently. Git merges their files only if the same name means
+        // the same content.
+        let file = folder.join(format!("{}{:08x}.json", self.prefix, crc32fast::hash(self.text.as_bytes())));
         ready(folder)?;
         if let Some(original) = self.original.as_ref().filter(|_| !original_of(&file).exists()) {
             write(&original_of(&file), original)?;
