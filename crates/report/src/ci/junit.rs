@@ -142,7 +142,9 @@ impl Case {
     fn of_regression(regression: &Regression) -> Option<Self> {
         let end = match regression.status {
             RegressionStatus::Passed => End::Held(regression.evidence.clone()),
-            RegressionStatus::Skipped => End::Skipped(regression.evidence.clone()),
+            RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
+                End::Skipped(regression.evidence.clone())
+            }
             RegressionStatus::Failed | RegressionStatus::Nondeterministic | RegressionStatus::CannotRun => {
                 return None;
             }

@@ -5,13 +5,15 @@
 
 use crate::commands::fuzz::nearby::{is_within_fault_model, variation};
 use crate::commands::fuzz::rerun::{Rerun, rerun_with_causes};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{MakeRunner, Overrides};
 use whitewater_campaign::capsule::single_run;
-use whitewater_campaign::fuzz::{How, Job};
+use whitewater_campaign::fuzz::{CauseCounts, How, Job};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::{Cause, Exemptions};
-use whitewater_check::property::Property;
+use whitewater_check::property::{Class, Property};
+use whitewater_report::words::counted;
 use whitewater_sim::expectations::JUDGE_DECIDES;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::scenario::found::Found;
@@ -69,10 +71,26 @@ pub(crate) struct Attempted {
     /// The runs and steps of each attempt that was made.
     work: Vec<(Attempt, u64, u64)>,
     /// The causes of the failures that occurred, known or not.
-    pub(crate) causes: Vec<Cause>,
+    causes: Vec<Cause>,
+    /// The known failures of other properties that ended a run, and the number of these runs.
+    ended_by: BTreeSet<Cause>,
+    ended_runs: u64,
 }
 
 impl Attempted {
+    /// The causes of the failures that occurred, including the known ones that ended a run.
+    pub(crate) fn into_causes(self) -> Vec<Cause> {
+        self.causes.into_iter().chain(self.ended_by).collect()
+    }
+
+    /// Why passing runs prove nothing, if a known failure ended one before the saved failure could occur.
+    pub(crate) fn inconclusive(&self) -> Option<String> {
+        let cause = self.ended_by.first()?;
+        let more = if self.ended_by.len() > 1 { ", and others" } else { "" };
+        let (ended, runs) = (self.ended_runs.min(self.runs()), counted(self.runs(), "run"));
+        Some(format!("inconclusive: a known failure ended {ended} of {runs} ({cause}{more})"))
+    }
+
     pub(crate) fn runs(&self) -> u64 {
         self.work.iter().map(|(_, runs, _)| runs).sum()
     }
@@ -93,6 +111,10 @@ pub(crate) fn attempt_all(
     how: How,
     stop: &AtomicBool,
 ) -> Vec<Attempted> {
+    // Causes are counted for all runs together, so a known failure could be attributed to the wrong capsule.
+    if failures.len() > 1 && failures.iter().any(|saved| !saved.exemptions.known_failures().is_empty()) {
+        return failures.chunks(1).flat_map(|alone| attempt_all(alone, attempts, how, stop)).collect();
+    }
     let mut results: Vec<Attempted> = failures.iter().map(|_| Attempted::default()).collect();
     for &attempt in attempts {
         let (mut jobs, mut counts) = (Vec::new(), Vec::new());
@@ -214,14 +236,18 @@ impl SavedFailure {
         self.is_same(run) || is_unmet || summary.violated > 0 || summary.differing > 0 || run.hung
     }
 
-    fn judge(&self, attempt: Attempt, runs: Vec<(Job, Rerun)>, causes: &[Cause], result: &mut Attempted) {
+    fn judge(&self, attempt: Attempt, runs: Vec<(Job, Rerun)>, causes: &CauseCounts, result: &mut Attempted) {
         let totals = || runs.iter().map(|(_, run)| &run.summary.totals);
         result.work.push((attempt, totals().map(|one| one.runs).sum(), totals().map(|one| one.steps).sum()));
         let refusal = runs.iter().find_map(|(_, run)| run.summary.refused.clone());
         let is_unfinished = totals().any(|one| one.runs == 0);
         let failed = runs.into_iter().filter(|(_, run)| self.has_failed(attempt, run));
         let failed = failed.min_by_key(|(_, run)| !self.is_same(run));
-        for cause in causes {
+        for (cause, count) in causes.known.iter().filter(|(cause, _)| self.can_be_hidden_by(cause)) {
+            result.ended_by.insert(cause.clone());
+            result.ended_runs += count.runs;
+        }
+        for cause in causes.known.keys().chain(causes.new.keys()) {
             let is_own = self.property().is_none_or(|property| property == cause.property())
                 || failed.iter().any(|(_, run)| run.summary.found.contains_key(&cause.property()));
             if is_own && (failed.is_some() || self.exemptions.knows(cause)) && !result.causes.contains(cause)
@@ -235,6 +261,15 @@ impl SavedFailure {
             (None, None) if is_unfinished => Outcome::Interrupted,
             (None, None) => Outcome::Passed,
         };
+    }
+
+    /// Returns true if a failure with this cause can end a run before the saved failure occurs.
+    fn can_be_hidden_by(&self, cause: &Cause) -> bool {
+        if cause.property() != Property::Progress {
+            return cause.property().class() == Class::Outcome;
+        }
+        // A stall ends only the recovery check, which follows `run_for`.
+        self.found.as_ref().and_then(|found| found.time).is_some_and(|time| time > self.recorded.run_for)
     }
 
     /// Why passing runs do not show that the bug is fixed, if they do not.

@@ -8,7 +8,6 @@ use whitewater_campaign::fuzz::{CauseCounts, Fuzz, How, Job, Records};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
-use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
 
@@ -44,8 +43,8 @@ pub(crate) fn rerun(jobs: &[Job], how: How, stop: &AtomicBool) -> Vec<Rerun> {
     rerun_with_causes(jobs, how, stop).0
 }
 
-/// Like [`rerun`], with the causes of all failures, known or not.
-pub(crate) fn rerun_with_causes(jobs: &[Job], how: How, stop: &AtomicBool) -> (Vec<Rerun>, Vec<Cause>) {
+/// Like [`rerun`], with the counts of the causes of all failures.
+pub(crate) fn rerun_with_causes(jobs: &[Job], how: How, stop: &AtomicBool) -> (Vec<Rerun>, CauseCounts) {
     if jobs.is_empty() {
         return Default::default();
     }
@@ -67,9 +66,5 @@ pub(crate) fn rerun_with_causes(jobs: &[Job], how: How, stop: &AtomicBool) -> (V
         hung_seed: hung.iter().filter(|post| post.job == place).map(|post| post.seed).min(),
         capsule: capsule(&jobs[place]),
     };
-    let CauseCounts { known, new, .. } = causes.counts();
-    (
-        results.summaries.into_iter().enumerate().map(rerun).collect(),
-        known.into_keys().chain(new.into_keys()).collect(),
-    )
+    (results.summaries.into_iter().enumerate().map(rerun).collect(), causes.counts())
 }

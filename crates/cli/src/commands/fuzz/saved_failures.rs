@@ -80,7 +80,7 @@ impl Capsule {
     fn result(&self, saved: &SavedFailure, attempted: Attempted, folder: &Folder) -> Retried {
         let (mut path, mut property) = (self.path.clone(), self.found.property);
         let (fate, evidence, is_protected) = match &attempted.outcome {
-            Outcome::Passed => match saved.exemption(&attempted) {
+            Outcome::Passed => match saved.exemption(&attempted).or_else(|| attempted.inconclusive()) {
                 Some(why) => (Fate::Refused(why), None, false),
                 None if saved.is_outdated() => (Fate::Refused(saved.pass_evidence(&attempted)), None, false),
                 None => (Fate::Fixed, Some(saved.pass_evidence(&attempted)), false),
@@ -101,7 +101,7 @@ impl Capsule {
         let protected =
             is_protected.then(|| Protected { size: self.size, path: path.clone(), is_provisional: false });
         let result = Earlier { capsule: file_name(&self.path), path, property, fate };
-        Retried { result, evidence, protected, causes: attempted.causes }
+        Retried { result, evidence, protected, causes: attempted.into_causes() }
     }
 
     /// Stores the capsule of a failed attempt, unless the saved one records the same run. Returns its path and

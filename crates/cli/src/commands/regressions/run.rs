@@ -175,14 +175,17 @@ impl Target<'_> {
             Outcome::Interrupted => cannot_run(name, "a run did not finish"),
             Outcome::Refused(why) => cannot_run(name, why),
             Outcome::Failed(attempt, failed) => self.failure(name, saved, *attempt, failed),
-            Outcome::Passed => match saved.exemption(&attempted) {
-                Some(why) => Regression::new(name, RegressionStatus::Skipped, why),
-                None => Regression::new(name, RegressionStatus::Passed, saved.pass_evidence(&attempted)),
+            Outcome::Passed => match (saved.exemption(&attempted), attempted.inconclusive()) {
+                (Some(why), _) => Regression::new(name, RegressionStatus::Skipped, why),
+                (None, Some(why)) => Regression::new(name, RegressionStatus::Inconclusive, why),
+                (None, None) => {
+                    Regression::new(name, RegressionStatus::Passed, saved.pass_evidence(&attempted))
+                }
             },
         };
         result.runs = attempted.runs();
         result.recorded = saved.property().map(|property| property.name().to_owned());
-        causes.extend(attempted.causes);
+        causes.extend(attempted.into_causes());
         Some(result)
     }
 

@@ -150,3 +150,44 @@ fn shards_split_the_regressions_and_merge_needs_all_of_them() {
     project.write(&format!("{FOLDER}/b.json"), &scenario("b-p"));
     assert_eq!((shard(2), project.merge("").0), (0, 2));
 }
+
+#[test]
+fn branches_that_shrink_one_failure_differently_do_not_share_a_file_name() {
+    let [ours, theirs] = [("ours", ""), ("theirs", " --no-shrink")].map(|(branch, more)| {
+        let project = built_in(&format!("regressions-{branch}"));
+        assert_eq!(real(&project, &format!("{FIND}{more}")).0, 1);
+        project
+    });
+    let (our_files, their_files) = (saved(&ours), saved(&theirs));
+    assert_ne!(our_files[0].1, their_files[0].1);
+    assert_ne!(our_files[0].0, their_files[0].0);
+    // `merge` does not run the folder's tests, so only the name tells it that this run is saved.
+    fs::rename(theirs.root.join("reports"), ours.root.join("theirs")).unwrap();
+    assert_eq!(real(&ours, "merge theirs").0, 1);
+    assert_eq!(saved(&ours), our_files);
+}
+
+#[cfg(unix)]
+#[test]
+fn a_known_failure_that_ends_its_runs_makes_a_saved_failure_inconclusive() {
+    let project = project("regressions-inconclusive", &[]);
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command/program.sh");
+    let text = capsule("log_matching").replace("fake", "program").replace("47ms", "1s");
+    project.write("whitewater.toml", &format!("program = 'sh \"{script}\" catches'"));
+    project.write("a.json", &scenario("a-p").replace("fake", "program"));
+    project.write(&format!("{FOLDER}/a.json"), &text);
+    project.write("reports/failures/a.json", &text);
+    let (code, failed) = real(&project, "run a.json");
+    assert_eq!(code, 1, "{failed}");
+    let entry = failed.lines().filter(|line| line.contains(" = \"") || line.contains("[[known_failure]]"));
+    let file = project.read("whitewater.toml") + "\n" + &Vec::from_iter(entry).join("\n");
+    project.write("whitewater.toml", &file);
+    for (line, result) in [
+        ("test --regressions -v", "0 regressions passed, 0 failed, 1 inconclusive"),
+        ("fuzz a.json --seed 1", "SKIP saved failure"),
+    ] {
+        let (code, text) = real(&project, line);
+        assert!(code == 0 && text.contains(result) && !text.contains("no longer reproduces"), "{text}");
+        assert!(text.contains("a.json: inconclusive: a known failure ended"), "{text}");
+    }
+}

@@ -26,6 +26,8 @@ pub enum RegressionStatus {
     Skipped,
     /// The file is damaged, or the system refused it.
     CannotRun,
+    /// None of its runs failed, but a known failure ended one early.
+    Inconclusive,
 }
 
 /// One regression test and its result.
@@ -68,10 +70,12 @@ impl Regression {
         self.property.as_ref()?.parse().ok()
     }
 
-    /// The failure to report, unless it passed or was skipped.
+    /// The failure to report, unless it passed, was skipped or was inconclusive.
     pub(crate) fn problem(&self, program: &str) -> Option<Kind> {
         let status = match self.status {
-            RegressionStatus::Passed | RegressionStatus::Skipped => return None,
+            RegressionStatus::Passed | RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
+                return None;
+            }
             RegressionStatus::CannotRun => Status::Incomplete,
             RegressionStatus::Nondeterministic => Status::Nondeterministic,
             RegressionStatus::Failed => self.violated().map_or(Status::Violated, Status::of_failure),
@@ -122,13 +126,18 @@ pub(super) struct RegressionCounts {
     failed: u64,
     skipped: u64,
     cannot_run: u64,
+    inconclusive: u64,
 }
 
 impl RegressionCounts {
     pub(super) fn text(&self) -> String {
         let mut text =
             format!("{} passed, {} failed", counted(self.passed, "regression"), grouped(self.failed));
-        for (count, what) in [(self.skipped, "skipped"), (self.cannot_run, "could not run")] {
+        for (count, what) in [
+            (self.skipped, "skipped"),
+            (self.inconclusive, "inconclusive"),
+            (self.cannot_run, "could not run"),
+        ] {
             text.extend((count > 0).then(|| format!(", {} {what}", grouped(count))));
         }
         text
@@ -207,6 +216,7 @@ impl Regressions {
             failed: count(RegressionStatus::Failed) + count(RegressionStatus::Nondeterministic),
             skipped: count(RegressionStatus::Skipped),
             cannot_run: count(RegressionStatus::CannotRun),
+            inconclusive: count(RegressionStatus::Inconclusive),
         }
     }
 
@@ -225,8 +235,10 @@ impl Regressions {
     }
 
     pub(super) fn notes(&self) -> impl Iterator<Item = String> {
-        let note = |one: &Regression| format!("skipped {}: {}", one.title(), one.evidence);
-        self.with_status(RegressionStatus::Skipped).map(note)
+        let note = |one: &Regression| format!("{}: {}", one.title(), one.evidence);
+        let skipped =
+            self.with_status(RegressionStatus::Skipped).map(move |one| format!("skipped {}", note(one)));
+        skipped.chain(self.with_status(RegressionStatus::Inconclusive).map(note))
     }
 
     /// One line for each test that passed.
