@@ -70,7 +70,7 @@ impl Campaign<'_> {
         let (began, threads, format) = (Instant::now(), args.runs.threads.count(), args.runs.results.format);
         let mut output = Output::open(args.runs.results.output.as_deref(), common.color)?;
         let (how, jobs) = (how(args, threads), jobs(rows, &args.folder.report_dir));
-        let mut files = CampaignFiles::open(args, program, threads);
+        let mut files = CampaignFiles::open(args, threads);
         let mut state = CampaignState::new(rows, &jobs, how, args.limit.is_some(), common, stop);
         state.suite.clone_from(&self.suite);
         // If this process is killed, the previous result must not pass for its own.
@@ -82,7 +82,7 @@ impl Campaign<'_> {
             say(format_args!("resuming after {}", counted(sum(&begun.summaries).runs, "run")));
         }
         let live = Live::begin(rows.iter().map(|row| &row.subject).collect(), format, &mut output);
-        let (records, failures) = files.records();
+        let (records, failures) = files.records(rows);
         let start = if args.fail_fast { Hunt::fail_fast } else { Hunt::resume };
         let due = if skips_runs { Vec::new() } else { jobs.clone() };
         let campaign = start(due, how, records, begun.unwrap_or_default());

@@ -2,8 +2,9 @@
 
 use crate::args::Fuzz;
 use crate::args::choices::Journal as Wanted;
-use crate::commands::fuzz::journal::{Journal, leftovers};
+use crate::commands::fuzz::journal::{Journal, Leftover, leftovers};
 use crate::exit::Exit;
+use crate::input::batches::Row;
 use crate::output::capsule_store::CapsuleStore;
 use crate::output::report_folder::Folder;
 use crate::output::verdict_on;
@@ -16,7 +17,7 @@ use whitewater_campaign::capsule::written_out;
 use whitewater_campaign::fuzz::{Job, Post, Records};
 use whitewater_campaign::group::Group;
 use whitewater_report::caught::Hung;
-use whitewater_report::subject::quoted;
+use whitewater_report::subject::Subject;
 
 /// The folder of a campaign, and its first error.
 pub(crate) struct CampaignFiles {
@@ -30,15 +31,14 @@ pub(crate) struct CampaignFiles {
 
 impl CampaignFiles {
     /// Opens the folder, and reports the runs during which earlier campaigns died.
-    pub(crate) fn open(fuzz: &Fuzz, program: &str, threads: usize) -> Self {
+    pub(crate) fn open(fuzz: &Fuzz, threads: usize) -> Self {
         let root = &fuzz.folder.report_dir;
         let mut files = Self { store: None, error: None, journal: None, name: root.display().to_string() };
         let Some(folder) = files.check(Folder::open(root)) else { return files };
-        for left in leftovers(&folder.journal()) {
-            let (seed, scenario) = (left.seed, &left.scenario);
-            let command = format!("{program} run {} --seed {seed}", quoted(scenario));
+        for Leftover { seed, scenario, command } in leftovers(&folder.journal()) {
+            let command = command.map(|command| format!(": {command}")).unwrap_or_default();
             say(format_args!(
-                "note: an earlier campaign died while running seed {seed} of {scenario}: {command}"
+                "note: an earlier campaign died while running seed {seed} of {scenario}{command}"
             ));
         }
         if fuzz.journal == Wanted::On {
@@ -60,9 +60,13 @@ impl CampaignFiles {
     }
 
     /// What the threads of the campaign write to, and the receiver of their failures.
-    pub(crate) fn records(&mut self) -> (Arc<dyn Records>, Receiver<Group>) {
+    pub(crate) fn records(&mut self, rows: &[Row<'_>]) -> (Arc<dyn Records>, Receiver<Group>) {
         let (failures, receiver) = channel();
-        (Arc::new(Shared { store: self.store.clone(), journal: self.journal.take(), failures }), receiver)
+        let subjects = rows.iter().map(|row| (row.subject.file.clone(), row.subject.clone())).collect();
+        (
+            Arc::new(Shared { store: self.store.clone(), journal: self.journal.take(), subjects, failures }),
+            receiver,
+        )
     }
 
     /// Writes a scenario for a run with a step that does not return. It is not a capsule, because the run has no result.
@@ -77,6 +81,8 @@ impl CampaignFiles {
 struct Shared {
     store: Option<CapsuleStore>,
     journal: Option<Journal>,
+    /// The scenarios, by file.
+    subjects: BTreeMap<String, Subject>,
     failures: Sender<Group>,
 }
 
@@ -89,7 +95,9 @@ impl Records for Shared {
     }
 
     fn begins(&self, thread: usize, job: &Job, seed: u64) {
-        self.journal.iter().for_each(|journal| journal.begins(thread, &job.file, seed));
+        if let (Some(journal), Some(subject)) = (&self.journal, self.subjects.get(&job.file)) {
+            journal.begins(thread, &job.file, seed, &subject.repeat(seed, ""));
+        }
     }
 
     fn failed(&self, failure: &Group) {

@@ -1,17 +1,19 @@
-//! The journal records which seed each thread is running, so that the seed is known if the process dies.
+//! The journal records which seed each thread is running, so that the run can be repeated if the process dies.
 //!
 //! Each thread has a small file and overwrites it before each run. The operating system keeps the written data even if
 //! the process dies. A process that ends normally removes its files.
 
 use crate::atomic_file::is_alive;
-use crate::files::read_written;
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-/// The length of a line, in bytes.
-const LINE: usize = 512;
+/// The space that each file takes from the start, in bytes, so that a disk that fills up does not stop the journal.
+const RESERVED: usize = 512;
+
+/// Ends a record. The rest of a longer, earlier record may follow it.
+const END: char = '\0';
 
 /// The journal of this process.
 #[derive(Debug)]
@@ -26,6 +28,8 @@ pub(crate) struct Leftover {
     pub(crate) scenario: String,
     /// The seed.
     pub(crate) seed: u64,
+    /// The command that repeats the run, with the options of its campaign. `None` if the record is incomplete.
+    pub(crate) command: Option<String>,
 }
 
 impl Journal {
@@ -39,7 +43,7 @@ impl Journal {
         let page = |thread| {
             let path = folder.join(format!("{}-{thread}", std::process::id()));
             let mut file = File::create(&path)?;
-            file.write_all(&[b' '; LINE])?;
+            file.write_all(&[b' '; RESERVED])?;
             Ok((path, Mutex::new(file)))
         };
         Ok(Self { pages: (0..threads).map(page).collect::<io::Result<_>>()? })
@@ -47,13 +51,11 @@ impl Journal {
 
     /// Records that a thread starts to run this seed. Errors are ignored, because a campaign can go on without its
     /// journal.
-    pub(crate) fn begins(&self, thread: usize, scenario: &str, seed: u64) {
+    pub(crate) fn begins(&self, thread: usize, scenario: &str, seed: u64, command: &str) {
         let (_, file) = &self.pages[thread];
         let mut file = file.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut line = [b' '; LINE];
-        // The seed comes first, so that only a long name is cut off.
-        let _ = writeln!(&mut line[..], "{seed} {scenario}");
-        let _ = file.seek(SeekFrom::Start(0)).and_then(|_| file.write_all(&line));
+        let record = format!("{seed} {scenario}\n{command}{END}");
+        let _ = file.seek(SeekFrom::Start(0)).and_then(|_| file.write_all(record.as_bytes()));
     }
 }
 
@@ -69,12 +71,16 @@ pub(crate) fn leftovers(folder: &Path) -> Vec<Leftover> {
     let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     paths.sort();
     let left = |path: &PathBuf| {
-        let name = path.file_name()?.to_str()?;
+        let name = path.file_name().filter(|_| path.is_file())?.to_str()?;
         let process = name.split_once('-')?.0.parse().ok()?;
-        let text = (!is_alive(process)).then(|| read_written(path).ok())??;
+        let bytes = (!is_alive(process)).then(|| fs::read(path).ok())??;
         _ = fs::remove_file(path);
-        let (seed, scenario) = text.split('\n').next()?.trim().split_once(' ')?;
-        Some(Leftover { scenario: scenario.to_owned(), seed: seed.parse().ok()? })
+        // What follows the record can start in the middle of a character.
+        let text = String::from_utf8_lossy(&bytes);
+        let (run, rest) = text.split_once('\n')?;
+        let (seed, scenario) = run.split_once(' ')?;
+        let command = rest.split_once(END).map(|(command, _)| command.to_owned());
+        Some(Leftover { scenario: scenario.to_owned(), seed: seed.parse().ok()?, command })
     };
     paths.iter().filter_map(left).collect()
 }
@@ -88,14 +94,15 @@ mod tests {
         let temporary = tempfile::tempdir().unwrap();
         let folder = temporary.path().join("journal");
         let journal = Journal::open(&folder, 2).unwrap();
-        journal.begins(0, "scenarios/a b.json", 1_234);
-        journal.begins(0, "a.json", 7);
+        journal.begins(0, "scenarios/a b.json", 1_234, "run 'scenarios/a b.json' --set name=éééé");
+        journal.begins(0, "a.json", 7, "run a.json");
         assert_eq!(leftovers(&folder), [], "this process is alive");
         // A process cannot have this number, because it is above the limit of Linux.
         let own = folder.join(format!("{}-0", std::process::id()));
         fs::copy(own, folder.join("4294967295-0")).unwrap();
-        fs::write(folder.join("4294967295-1"), " ".repeat(LINE)).unwrap();
-        let left = Leftover { scenario: "a.json".to_owned(), seed: 7 };
+        fs::write(folder.join("4294967295-1"), " ".repeat(RESERVED)).unwrap();
+        let left =
+            Leftover { scenario: "a.json".to_owned(), seed: 7, command: Some("run a.json".to_owned()) };
         assert_eq!(leftovers(&folder), [left]);
         assert_eq!(leftovers(&folder), []);
         drop(journal);
@@ -103,12 +110,13 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_too_long_is_cut() {
+    fn a_long_command_is_kept_whole() {
         let temporary = tempfile::tempdir().unwrap();
         let folder = temporary.path().join("journal");
         let journal = Journal::open(&folder, 1).unwrap();
-        journal.begins(0, &"a".repeat(LINE), u64::MAX);
-        let text = fs::read_to_string(folder.join(format!("{}-0", std::process::id()))).unwrap();
-        assert_eq!((text.len(), text.starts_with("18446744073709551615 aaa")), (LINE, true));
+        let (scenario, command) = ("a".repeat(RESERVED), "b\n".repeat(RESERVED));
+        journal.begins(0, &scenario, u64::MAX, &command);
+        fs::copy(folder.join(format!("{}-0", std::process::id())), folder.join("4294967295-0")).unwrap();
+        assert_eq!(leftovers(&folder), [Leftover { scenario, seed: u64::MAX, command: Some(command) }]);
     }
 }

@@ -378,6 +378,8 @@ fn a_campaign_that_is_killed_leaves_whole_capsules_and_a_journal() {
         "{said}"
     );
     assert!(said.contains(&format!(": whitewater run {small} --seed ")), "{said}");
+    let mut notes = said.lines().filter(|line| line.contains("died"));
+    assert!(notes.all(|line| line.ends_with(" --bug commits-older-term")), "{said}");
     assert!(!stderr(&whitewater(&args)).contains("died"), "it is said once");
     assert!(names(&reports.join("failures")).iter().all(|name| name.ends_with(".json")), "no parts are left");
 }

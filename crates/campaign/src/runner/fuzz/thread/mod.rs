@@ -71,6 +71,7 @@ impl Thread<'_> {
         let (turn, interleaved) = match self.interleaved.any().copied() {
             None => (self.take()?, None),
             Some(Turn { job, seed, .. }) => {
+                self.shared.records.begins(self.number, &self.shared.jobs[job], seed);
                 match self.watched(job, seed, |thread| thread.interleaved.wait())? {
                     Ok((turn, run)) => (turn, Some(run)),
                     Err(aborted) => return self.repeat_alone(aborted),
