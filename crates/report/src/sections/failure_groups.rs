@@ -74,7 +74,7 @@ pub struct Hung {
 pub fn entry(subject: &Subject, summary: &Summary, groups: &[Group], columns: Columns, brief: bool) -> Page {
     let talk = if brief { Talk::Quiet } else { Talk::Normal };
     let mut page = result(subject, summary, columns, Shown::Nothing, talk);
-    page.append(worst_last(failures(&[(subject, summary)], groups, &[], !brief)));
+    page.append(worst_last(failures(&[(subject, summary)], groups, &[], &BTreeMap::new(), !brief)));
     page
 }
 
@@ -83,6 +83,7 @@ pub(crate) fn failures(
     results: &[(&Subject, &Summary)],
     groups: &[Group],
     saved: &[Earlier],
+    capsule_seeds: &BTreeMap<String, u64>,
     verbose: bool,
 ) -> Vec<(Severity, Page)> {
     let (mut failures, mut all, is_named) = (Vec::new(), Vec::new(), results.len() > 1);
@@ -93,6 +94,7 @@ pub(crate) fn failures(
         all.extend(own.into_iter().map(|group| Example {
             subject,
             group,
+            capsule_seed: group.capsule.as_ref().and_then(|path| capsule_seeds.get(path)).copied(),
             is_named,
             similar: Vec::new(),
             also_violated: BTreeSet::new(),
@@ -150,6 +152,8 @@ pub(crate) fn failing_seeds(summary: &Summary) -> Page {
 struct Example<'a> {
     subject: &'a Subject,
     group: &'a Group,
+    /// The seed that found the failure in the group's capsule, if that is known.
+    capsule_seed: Option<u64>,
     similar: Vec<&'a Group>,
     /// For the worst failure, every violated property, so that one suggested waiver covers them all.
     also_violated: BTreeSet<Property>,
@@ -219,9 +223,15 @@ impl Example<'_> {
         facts.for_each(|fact| _ = page.append(detail(fact)));
         // A smaller capsule from an earlier campaign takes the place of this run.
         let is_saved = saved.iter().any(|one| one.fate == Fate::Fails && Some(&one.path) == capsule.as_ref());
+        let other_seed = self.capsule_seed.filter(|other| other != seed);
         page.append(match shrunk.as_ref().map(|shrunk| (shrunk.from.steps.into(), shrunk.to.steps.into())) {
-            None if is_saved && !story.lines.is_empty() => {
-                detail(format!("Seed {seed}. Steps of the saved capsule:"))
+            None if (is_saved || other_seed.is_some()) && !story.lines.is_empty() => {
+                let origin = match (self.capsule_seed, other_seed) {
+                    (_, Some(other)) => format!("Seed {other}, saved earlier, fails like seed {seed}. "),
+                    (Some(_), None) => format!("Seed {seed}. "),
+                    (None, None) => String::new(),
+                };
+                detail(format!("{origin}Steps of the saved capsule:"))
             }
             None if story.lines.is_empty() => {
                 detail(format!("Seed {seed}. Failed at step {}.", grouped(self.group.step)))

@@ -2,12 +2,14 @@
 
 use crate::args::choices::Stop;
 use crate::args::{Common, Fuzz};
+use crate::commands::fuzz::attempts::own_plan;
 use crate::commands::fuzz::files::CampaignFiles;
 use crate::commands::fuzz::state::CampaignState;
 use crate::commands::fuzz::watchdog::{Meanwhile, hunt};
 use crate::commands::replay::story_of;
 use crate::commands::shrink::shrink_group;
 use crate::exit::Exit;
+use crate::files::read_written;
 use crate::input::batches::Row;
 use crate::output::Output;
 use crate::output::campaign::{Live, Told, env};
@@ -26,6 +28,7 @@ use whitewater_report::result::{Suite, TestReport};
 use whitewater_report::totals::sum;
 use whitewater_report::words::counted;
 use whitewater_sim::run::Settings;
+use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::Keep;
 use whitewater_systems::Listed;
 
@@ -99,6 +102,7 @@ impl Campaign<'_> {
         }
         self.shrink_and_explain(&mut results, &mut files, threads);
         let mut report = watched.state.finish(&results);
+        report.capsule_seeds = results.groups.iter().filter_map(capsule_seed).collect();
         report.failed_fast = skips_runs || (args.fail_fast && results.has_failed_run());
         report.suggests_known_failures = common.project.is_some();
         report.record.hung = hung.iter().map(|post| files.keep_hung(&jobs[post.job], post)).collect();
@@ -142,6 +146,15 @@ impl Campaign<'_> {
         group.facts = verdict.found_of(group.property).map_or_else(Vec::new, facts);
         group.story = story;
     }
+}
+
+/// The path of a group's explained capsule, and the seed that found its failure.
+fn capsule_seed(group: &Group) -> Option<(String, u64)> {
+    let path = group.capsule.clone().filter(|_| !group.story.lines.is_empty())?;
+    let capsule = Scenario::parse(&path, &read_written(path.as_ref()).ok()?).ok()?;
+    let seed =
+        capsule.found()?.shrunk_from.as_ref().map_or_else(|| own_plan(&capsule).seed, |from| from.seed);
+    Some((path, seed))
 }
 
 /// The hang at which a single thread would have stopped with `--fail-fast`. If a failure was recorded, every

@@ -79,3 +79,15 @@ fn the_line_above_the_table_names_the_run_that_it_shows() {
         assert_eq!(last_row.split_whitespace().next(), Some(last_step), "{text}");
     }
 }
+
+#[test]
+fn a_saved_capsule_is_shown_under_its_own_seed() {
+    let folder = folder("output-saved-seed");
+    let fuzz =
+        |seed: u64| fuzz(&folder, &format!("campaign/small --seed {seed} --bug forgets-vote --no-shrink"), 1);
+    // Seed 326 fails sooner, so its capsule replaces that of seed 152, and then stays.
+    for (seed, origin) in [(152, "Seed 152. "), (326, "Seed 326. "), (152, "Seed 326, saved earlier, ")] {
+        let text = fuzz(seed);
+        assert!(text.contains(&format!("\n  {origin}")), "{origin}: {text}");
+    }
+}

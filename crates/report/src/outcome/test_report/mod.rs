@@ -40,6 +40,10 @@ pub struct TestReport {
     pub identity: Option<Identity>,
     /// For saved failures, by file name: which run reproduces it, or which runs passed.
     pub evidence: BTreeMap<String, String>,
+    /// For explained capsules, by path: the seed that found the failure. It is not the seed of the group if a
+    /// saved capsule has taken the place of its run. A restored report has none.
+    #[doc(hidden)]
+    pub capsule_seeds: BTreeMap<String, u64>,
     /// How `whitewater test` chose the runs.
     pub(crate) suite: Option<Suite>,
     /// The results of the regression tests. Only `whitewater test` has them.
@@ -85,6 +89,7 @@ impl TestReport {
         let scope = record.shards.only().unwrap_or(Shard::WHOLE);
         let evidence = BTreeMap::new();
         Self {
+            capsule_seeds: BTreeMap::new(),
             causes: CauseCounts::default(),
             exemptions: Exemptions::default(),
             suggests_known_failures: false,

@@ -44,7 +44,7 @@ impl TestReport {
             page.append(seen(&sum(summaries))).append(administered(summaries)).append(repeated(summaries));
         }
         page.append(self.suggested_known_failures(verbose));
-        let mut failures = failures(&results, groups, earlier, verbose);
+        let mut failures = failures(&results, groups, earlier, &self.capsule_seeds, verbose);
         failures.extend(hung.chunks(1).map(|one| (Severity::Panic, failure_groups::hung(program, one))));
         failures.extend(self.frequency_failures());
         failures.splice(..0, self.regressions.iter().flat_map(Regressions::failures));
