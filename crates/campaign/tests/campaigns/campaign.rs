@@ -227,3 +227,26 @@ fn a_system_says_beforehand_what_it_cannot_run() {
     assert_eq!(refusal(Some("unknown")), Some(Unsupported("no such bug".to_owned())));
     assert_eq!(refusal(None), None);
 }
+
+#[test]
+fn a_property_is_unobserved_only_if_no_run_observed_it() {
+    use Property::{Audit, ExactlyOnce, FreshReads};
+    let plan = Scenario::parse("made-up.json", SCENARIO).unwrap().plan(1);
+    let verdict = OBEDIENT().run(plan, &Settings::default()).unwrap();
+    let summary = |runs: &[[Property; 2]]| {
+        let mut summary = Summary::new("1..2".parse().unwrap());
+        for unobserved in runs {
+            summary.add(whitewater_sim::verdict::Verdict {
+                not_observed: unobserved.to_vec(),
+                ..verdict.clone()
+            });
+        }
+        summary
+    };
+    let (first, second) = ([ExactlyOnce, FreshReads], [Audit, FreshReads]);
+    assert_eq!(summary(&[first, second]).not_observed, [FreshReads]);
+    // A thread or a shard without runs has no say.
+    let mut merged = summary(&[]);
+    [&[first][..], &[], &[second]].into_iter().for_each(|runs| merged.merge(&summary(runs), 0));
+    assert_eq!(merged.not_observed, [FreshReads]);
+}
