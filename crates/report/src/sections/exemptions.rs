@@ -8,6 +8,19 @@ use whitewater_check::property::{Class, Property};
 /// More known failures than this are only counted, so that they do not bury an explanation.
 const MAX_LISTED: usize = 3;
 
+/// The invariants on which correct Rafts are known to differ: "Designs that need a waiver" in variations.md.
+const DIFFER_BY_DESIGN: [Property; 9] = [
+    Property::TermsGoUp,
+    Property::PersistBeforeSend,
+    Property::Monotonicity,
+    Property::LogOrder,
+    Property::FreshReads,
+    Property::PreVoteByTheRule,
+    Property::TransferByTheRule,
+    Property::StaysWithLeader,
+    Property::OnlyVotersLead,
+];
+
 /// One sentence for each waiver that applies to a run, and the known failures.
 #[must_use]
 pub fn notes(exemptions: &Exemptions) -> Vec<String> {
@@ -34,10 +47,10 @@ fn because(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!("; reason: {}", printable(reason)) }
 }
 
-/// The option that accepts a violation of `property` and of the invariants among `others`. `None` unless
-/// `property` is a protocol invariant. `audit` is never suggested, because the other checks rely on it.
+/// The option that accepts a violation of `property` and of `others`, as far as a correct Raft can
+/// violate them. `None` if a violation of `property` is always a bug.
 pub(crate) fn waiver_hint(property: Property, others: impl IntoIterator<Item = Property>) -> Option<String> {
-    let is_suggested = |one: &Property| one.class() == Class::Early && *one != Property::Audit;
+    let is_suggested = |one: &Property| DIFFER_BY_DESIGN.contains(one);
     let others = others.into_iter().filter(|other| *other != property).filter(is_suggested);
     let names: Vec<&str> = [property].into_iter().chain(others).map(Property::name).collect();
     is_suggested(&property).then(|| format!("If by design: --waive {}", names.join(",")))
@@ -65,4 +78,19 @@ pub(crate) fn known_failure_entries(causes: &[&Cause]) -> Page {
         entry.lines().for_each(|line| _ = page.plain("  ").flowing(Style::Dim, Flow::Whole, line).end_line());
     }
     page
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_waiver_is_suggested_only_where_correct_rafts_differ() {
+        use Property::{Audit, CommitDurability, ElectedByAQuorum, ElectionSafety, OneVoteATerm};
+        for property in [ElectedByAQuorum, CommitDurability, OneVoteATerm, Audit, ElectionSafety] {
+            assert_eq!(waiver_hint(property, [Property::TermsGoUp]), None, "{property}");
+        }
+        let hint = waiver_hint(Property::PersistBeforeSend, [OneVoteATerm, Property::TermsGoUp]);
+        assert_eq!(hint.unwrap(), "If by design: --waive persist_before_send,terms_go_up");
+    }
 }
