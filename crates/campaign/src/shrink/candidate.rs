@@ -1,12 +1,13 @@
 //! Runs a candidate and decides if it shows the same failure, and how much it costs a reader.
 //!
-//! It is the same failure if the same property is violated with the same kind of causal trail. The cost counts faults,
-//! other acts and steps. Faults count most.
+//! It is the same failure if the same property is violated with the same kind of causal trail, and a panic has the same
+//! cause. The cost counts faults, other acts and steps. Faults count most.
 
 use crate::causes::trail::trail;
 use crate::shrink::initial_state::is_possible;
 use crate::shrink::scripted::time_of;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use whitewater_check::exemptions::Cause;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Class, Property};
 use whitewater_check::types::Nanos;
@@ -39,6 +40,8 @@ pub(super) struct Goal {
     pub property: Property,
     /// The causal trail, latest first. `None` if any trail will do.
     pub trail: Option<Vec<&'static str>>,
+    /// The cause of the panic, if the failure is one and the runner reports causes.
+    pub panic: Option<Cause>,
 }
 
 /// The point at which a candidate shows the failure.
@@ -153,7 +156,9 @@ impl Goal {
         match catch_unwind(run) {
             Ok(Ok(verdict)) => {
                 let work = work(plan, Some(&verdict));
-                Observation { seen: self.seen_in(&verdict, plan.run_for), work }
+                // All panics share one property, although each message may be a different bug.
+                let is_same_panic = self.panic.as_ref().is_none_or(|cause| runner.causes().contains(cause));
+                Observation { seen: self.seen_in(&verdict, plan.run_for).filter(|_| is_same_panic), work }
             }
             Ok(Err(_)) | Err(_) => Observation { seen: None, work: work(plan, None) },
         }

@@ -113,10 +113,15 @@ pub fn shrink_with(
     keep: &mut dyn FnMut(&Plan),
 ) -> Option<Shrunk> {
     let mut pool = Pool::new(case, exemptions, how.threads, abort);
+    let is_panic = case.property == Property::Panicked;
+    // A run that expects a violation reports no causes.
+    let start = if is_panic { case.plan.clone().without_expectations() } else { case.plan.clone() };
     let first =
-        pool.run(&case.plan, &Settings { story: true, keep: Keep::All, ..Goal::all_of(case.property) })?;
+        pool.run(&start, &Settings { story: true, keep: Keep::All, ..Goal::all_of(case.property) })?;
+    let panic =
+        pool.runner().causes().into_iter().find(|cause| is_panic && cause.property() == case.property);
     let finding = first.found_of(case.property)?;
-    let goal = Goal { property: case.property, trail: Some(trail(&first.trace, finding)) };
+    let goal = Goal { property: case.property, trail: Some(trail(&first.trace, finding)), panic };
     let seen = Sighting::of(finding, &first);
     let faults = first.story.as_ref().map_or(0, |story| {
         story.acts.iter().filter(|act| is_fault(act) && time_of(act) <= seen.time).count()
@@ -293,6 +298,6 @@ impl Pool<'_> {
 impl Goal {
     /// The settings of a run that must show a property.
     fn all_of(property: Property) -> Settings {
-        Self { property, trail: None }.settings(Settings::default().max_events)
+        Self { property, trail: None, panic: None }.settings(Settings::default().max_events)
     }
 }

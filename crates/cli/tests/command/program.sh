@@ -8,6 +8,13 @@ while read -r line; do
     '{"run"'*) step=0 ;;
     *) step=$((step + 1)); printf '\033[31mevent %s.\033[0m\n' $step >&2 ;;
     esac
+    # This one has a second bug, which shows if a timer fires within 100 ms.
+    case "$1 $line" in
+    'twofold {"timer"'*)
+        now=${line#*\"now\":}
+        if [ "${now%%[!0-9]*}" -lt 100000000 ]; then echo '{"panic":"too soon"}'; else echo '{"panic":"too late"}'; fi
+        continue ;;
+    esac
     # These die because of earlier runs in the same process.
     case "$1 $line" in
     'ages {"run"'*) runs=$((runs + 1)); [ $runs -lt 4 ] || { echo 'worn out' >&2; exit 3; } ;;

@@ -148,3 +148,15 @@ fn a_scenario_is_shrunk_into_a_new_capsule_and_is_never_overwritten() {
     assert_eq!(run(&format!("{shrink} -o ./calm.json")).status.code(), Some(2));
     assert_eq!(fs::read_to_string(folder.join("calm.json")).unwrap(), CALM);
 }
+
+#[cfg(unix)]
+#[test]
+fn shrinking_keeps_the_message_of_a_panic() {
+    let folder = folder_with("shrink-panics", &[("calm.json", CALM)]);
+    let program = format!("sh '{}/tests/command/program.sh' twofold", env!("CARGO_MANIFEST_DIR"));
+    let args = ["shrink", "calm.json", "--seed", "1", "--budget", "10000", "-j1", "-o", "small.json"];
+    let output = process(&args).args(["--program", &program]).current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let capsule = fs::read_to_string(folder.join("small.json")).unwrap();
+    assert!(capsule.contains("shrunk_from") && capsule.contains("too late"), "{capsule}");
+}
