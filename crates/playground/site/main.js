@@ -187,7 +187,7 @@ async function findFailure() {
   const shrunk = await simulator.ask("shrink", { setup });
   await show(shrunk ? { text: shrunk.text, seed: "", bug: "", edits: [] } : setup, setup);
   const about = catalog.bugs.find(({ name }) => name === form.bug)?.about ?? "";
-  status.textContent = `Seed ${failure.seed} of ${where} fails${shrunk ? `; shrunk from ${shrunk.from} steps to ${shrunk.to}` : ""}. ${about}`;
+  status.textContent = `Seed ${failure.seed} of ${where} fails${shrunk && shrunk.to <= shrunk.from ? `; shrunk from ${shrunk.from} steps to ${shrunk.to}` : ""}. ${about}`;
 }
 
 /** @param {string} name @returns {void} */

@@ -125,13 +125,17 @@ fn small(
     exemptions: &Exemptions,
 ) -> Option<String> {
     let found = Found { shrunk_from: Some(from.clone()), ..found_again(plan, property, runner, exemptions)? };
+    let size = match found.step {
+        step if property == Property::Progress => format!("a run that stalls at step {step}"),
+        // The shrinker accepts more steps in return for fewer faults or less randomness.
+        step if step > from.steps => format!("a simpler run of {step} steps"),
+        step => format!("{step} of its {} steps", from.steps),
+    };
     let about = format!(
-        "Violates {}. Shrunk from seed {} of `{}` to {} of its {} steps.{proven}",
+        "Violates {}. Shrunk from seed {} of `{}` to {size}.{proven}",
         property.name(),
         from.seed,
-        from.scenario,
-        found.step,
-        from.steps
+        from.scenario
     );
     let text = with_schema(Scenario::written_with(plan, Some(&found), &about, exemptions), schema);
     // Shrinking can leave the limits of the scenario format, as with a run of less than 1 ms.

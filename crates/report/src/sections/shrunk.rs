@@ -45,7 +45,7 @@ fn need(act: &TimelineAct) -> String {
 /// The lines about a shrunk run that violates this property: the faults that it needs, and its size.
 #[must_use]
 pub fn smaller(Smaller { from, to, needs }: &Smaller, property: Property) -> Page {
-    let mut page = change(from, to);
+    let mut page = change(from, to, property);
     page.append(needed(needs, property));
     page
 }
@@ -64,7 +64,16 @@ pub(crate) fn needed(needs: &[String], property: Property) -> Page {
 /// The line above an explanation. It names the seed, and the run that the step numbers belong to. `shrunk` has
 /// the number of steps before and after shrinking.
 pub(crate) fn origin(seed: u64, shrunk: Option<(u64, u64)>, story: &Story) -> Page {
+    let last_step = story.lines.iter().map(|line| u64::from(line.at.step)).max().unwrap_or(0);
     let (size, run) = match shrunk {
+        // A stall is dated to its beginning, and the run continues until its deadline.
+        Some((_, to)) if last_step > to => {
+            (format!(", shrunk; the failure begins at step {}", grouped(to)), "shrunk")
+        }
+        // The shrinker accepts more steps in return for fewer faults or less randomness.
+        Some((from, to)) if to > from => {
+            (format!(", simplified to a run of {}", counted(to, "step")), "shrunk")
+        }
         Some((from, to)) if from == to => (format!(", {} after shrinking", counted(to, "step")), "shrunk"),
         Some((from, to)) => (format!(", shrunk from {} to {}", counted(from, "step"), grouped(to)), "shrunk"),
         None => (String::new(), "original"),
@@ -82,9 +91,10 @@ pub(crate) fn origin_of(scenario: &Scenario, seed: u64, story: &Story) -> Page {
 }
 
 /// The line that compares the sizes.
-fn change(from: &Size, to: &Size) -> Page {
+fn change(from: &Size, to: &Size, property: Property) -> Page {
+    let until = if property == Property::Progress { " until the stall" } else { "" };
     detail(format!(
-        "Shrunk: {} -> {}, {} -> {}, {} -> {}",
+        "Shrunk: {} -> {}{until}, {} -> {}, {} -> {}",
         grouped(from.steps),
         counted(to.steps, "step"),
         grouped(from.faults as u64),
@@ -158,6 +168,22 @@ impl From<SmallerJson> for Smaller {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_size_agrees_with_the_steps_below_it() {
+        use whitewater_campaign::why::Line;
+        use whitewater_check::types::At;
+        for (sizes, step, expected) in [
+            ((90, 20), 20, "Seed 7, shrunk from 90 steps to 20."),
+            ((90, 20), 200, "Seed 7, shrunk; the failure begins at step 20."),
+            ((13, 16), 16, "Seed 7, simplified to a run of 16 steps."),
+        ] {
+            let at = At { step, ..At::default() };
+            let line = Line { at, text: String::new(), section: "".into(), broken: false };
+            let text = origin(7, Some(sizes), &Story { lines: vec![line], needs: None }).to_string();
+            assert_eq!(text, format!("  {expected} Steps of the shrunk run:\n"));
+        }
+    }
 
     #[test]
     fn a_stall_is_not_called_a_violation() {
