@@ -30,12 +30,16 @@ pub fn printable(text: &str) -> String {
     text.chars().map(|c| if steers(c) { ' ' } else { c }).collect()
 }
 
-/// Replaces control characters in a text, but keeps its line breaks.
+/// Replaces control characters in a text, but keeps its line breaks. A tab becomes four spaces.
 #[must_use]
 pub fn tame(text: impl Into<String>) -> String {
     let text = text.into();
     let wild = |c: char| c != '\n' && steers(c);
-    if text.contains(wild) { text.replace(wild, "\u{fffd}") } else { text }
+    if !text.contains(wild) {
+        return text;
+    }
+    // Stack traces are indented with tabs, and end their lines with CR LF on Windows.
+    text.trim_end_matches('\r').replace("\r\n", "\n").replace('\t', "    ").replace(wild, "\u{fffd}")
 }
 
 /// Appends spaces until the text fills `width` terminal columns. `format!` would count characters instead.
@@ -102,6 +106,12 @@ mod tests {
         assert_eq!(printable("a\u{1b}[31m\nb"), "a [31m b");
         assert_eq!(first_sentence("One falls. Two stand."), "One falls.");
         assert_eq!(first_sentence("No stop 1.5 s"), "No stop 1.5 s");
+    }
+
+    #[test]
+    fn the_white_space_of_a_stack_trace_is_kept() {
+        assert_eq!(tame("boom\r\n\tat A.b\r"), "boom\n    at A.b");
+        assert_eq!(tame("FAIL\rPASS\u{1b}"), "FAIL\u{fffd}PASS\u{fffd}");
     }
 
     #[test]
