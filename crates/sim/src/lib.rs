@@ -20,6 +20,7 @@
 //! | Scenario conditions and expectations | `world::watch`, [`expectations`] |
 //! | Exhaustive schedule exploration | [`explore`] |
 //! | Cluster views for explanations and the debugger | [`scene`], [`story`], [`contents`] |
+//! | Ending a run that memory cannot hold | `memory` |
 //! | Typed trace events | [`decoded`] |
 //!
 //! See the `whitewater` crate for a guide to testing your own Raft.
@@ -29,6 +30,8 @@ pub mod contract_types;
 mod environment;
 pub mod explore;
 pub mod interleave;
+#[doc(hidden)]
+pub mod memory;
 mod net;
 mod node;
 mod queue;

@@ -4,6 +4,7 @@ use crate::environment::flight::MOST_IN_FLIGHT;
 use crate::environment::{Environment, MOST_ENTRIES};
 use crate::explore::{Bounds, Exploration, Explorer, Grain};
 use crate::interleave::Interleaver;
+use crate::memory::{MemoryGuard, shortage};
 use crate::net::payloads::Payloads;
 use crate::plan::{Expect, Plan};
 use crate::record::admin_requests::Orders;
@@ -31,6 +32,10 @@ use whitewater_check::types::NodeId;
 /// latency, have eight million.
 const STORM: u64 = 10_000_000;
 const STORM_BITS: u32 = 6;
+
+/// How many client operations may wait for a response at once. Open-loop clients that send faster than the cluster
+/// responds reach this.
+const MAX_PENDING: u32 = 1 << 19;
 
 /// Controls what a run records and when it stops early. Does not otherwise affect simulated behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,7 +125,8 @@ pub trait Runner {
     ///
     /// # Errors
     ///
-    /// If the plan needs an option, bug or ability that the system does not support.
+    /// If the plan needs an option, bug or ability that the system does not support, or if the trace that `settings`
+    /// asks for does not fit into memory.
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported>;
 
     /// Returns the reason why the system cannot run `plan`, if there is one. By default this starts the cluster and ends the
@@ -339,7 +345,14 @@ impl<S: System> Simulation<S> {
         (world.ladder, world.spectator) = (settings.ladder.then(Vec::new), spectator);
         let ended = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.pulse.as_deref())));
         let panicked = match ended {
-            Ok(()) => None,
+            // Without its trace, the run may fit. A failure would make the result depend on observing it.
+            Ok(Err(shortage)) if settings.keep == Keep::All => {
+                return Err(Unsupported(format!("the run is too long to record: {shortage}")));
+            }
+            Ok(ended) => {
+                world.instant.endless = ended.err().or(world.instant.endless.take());
+                None
+            }
             Err(panic) => Some(world.panicked(panic)),
         };
         let (verdict, causes) = world.verdict(panicked, settings, exemptions);
@@ -362,19 +375,25 @@ fn ends_run(findings: &Findings, settings: &Settings) -> bool {
 }
 
 impl<S: System> World<S> {
-    fn run(&mut self, settings: &Settings, pulse: Option<&Pulse>) {
+    /// Returns an error with a description if memory runs out.
+    fn run(&mut self, settings: &Settings, pulse: Option<&Pulse>) -> Result<(), String> {
+        let mut memory = MemoryGuard::new(self.spectator.as_deref());
         self.start();
         while !self.is_over(settings) && self.advance() {
+            if memory.is_exhausted(&self.environment) {
+                return Err(shortage(&self.environment));
+            }
             if let Some(pulse) = pulse {
                 pulse.beat(self.environment.tally.events);
                 if pulse.is_left() {
-                    return;
+                    return Ok(());
                 }
             }
         }
         if (self.settle.is_some() || self.is_told) && self.environment.checks.findings().outcome().is_none() {
             self.audit();
         }
+        Ok(())
     }
 
     fn is_over(&mut self, settings: &Settings) -> bool {
@@ -394,6 +413,7 @@ impl<S: System> World<S> {
             || tally.events >= self.storm()
             || messages.in_use() > MOST_IN_FLIGHT
             || *entries > MOST_ENTRIES
+            || self.environment.clients.waiting() > MAX_PENDING
     }
 
     /// How many events are too many at the current virtual time.
@@ -412,6 +432,8 @@ impl<S: System> World<S> {
                 // Timers can cause this too. A high sequence number shows that a link is responsible.
                 let share = tally.events / u64::from(self.plan.nodes).pow(2) / 2;
                 (limit, messages.occupied().any(|message| u64::from(message.number) > share))
+            } else if self.environment.clients.waiting() > MAX_PENDING {
+                (format!("more than {MAX_PENDING} client operations are pending; reduce the load"), false)
             } else if messages.in_use() > MOST_IN_FLIGHT {
                 (format!("more than {MOST_IN_FLIGHT} messages in flight"), true)
             } else {

@@ -5,6 +5,7 @@
 
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
+use whitewater_sim::memory;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -38,6 +39,10 @@ pub(crate) fn run_twice(
 }
 
 fn compare(first: &Verdict, second: &Verdict) -> Option<Difference> {
+    // Where memory runs out depends on the machine, not on the system.
+    if memory::ran_out(first) || memory::ran_out(second) {
+        return None;
+    }
     let digests = (first.digest, second.digest);
     let same_violation = first.violation.clone().map(comparable) == second.violation.clone().map(comparable);
     let same = digests.0 == digests.1 && first.ladder == second.ladder && same_violation;

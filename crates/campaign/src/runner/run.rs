@@ -19,6 +19,7 @@ use std::time::Duration;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::types::{At, NodeId};
 use whitewater_sim::administered::Orders;
+use whitewater_sim::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Pulse, Settings};
 use whitewater_sim::trace::Keep;
@@ -220,7 +221,7 @@ fn look_again(batch: &Batch<'_>, how: &How, summary: &mut Summary) {
         if again.digest == failure.digest {
             failure.trace = again.trace;
             _ = summary.stories.insert(failure.seed, story);
-        } else {
+        } else if !memory::ran_out(failure) {
             let digests = (failure.digest, again.digest);
             differences.push(Difference { seed: failure.seed, step: None, digests });
         }

@@ -12,6 +12,7 @@ mod exports;
 mod folders;
 mod init;
 mod judge;
+mod memory;
 mod partitions;
 mod person;
 mod program;

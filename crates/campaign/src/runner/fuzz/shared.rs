@@ -19,6 +19,8 @@ use whitewater_check::exemptions::Cause;
 use whitewater_check::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
+use whitewater_sim::expectations::SETTLES;
+use whitewater_sim::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Pulse;
 use whitewater_sim::verdict::Verdict;
@@ -34,9 +36,10 @@ pub(super) struct Finished {
 }
 
 impl Finished {
-    /// `None` if the system refused the run.
+    /// `None` if the system refused the run, or if it ran out of memory and so cannot be compared.
     pub(super) fn digest(&self) -> Option<u64> {
-        self.result.as_ref().ok().map(|(verdict, _)| verdict.digest)
+        let (verdict, _) = self.result.as_ref().ok()?;
+        (!memory::ran_out(verdict)).then_some(verdict.digest)
     }
 
     /// Returns true if the system panicked or its process failed, even as a known failure.

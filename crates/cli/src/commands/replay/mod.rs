@@ -28,13 +28,14 @@ use whitewater_campaign::summary::Summary;
 use whitewater_campaign::why::Story;
 use whitewater_report::debug::result;
 use whitewater_report::entry::{Talk, result_with_logs};
-use whitewater_report::failure::all_blocks_with_logs;
+use whitewater_report::failure::{Shown, all_blocks_with_logs};
 use whitewater_report::line::Columns;
 use whitewater_report::replayed::Replayed as Report;
 use whitewater_report::result::{Status, TestReport};
 use whitewater_report::shrunk::needs;
 use whitewater_report::subject::{Asked, Subject};
 use whitewater_sim::ladder::{Ladder, decode};
+use whitewater_sim::memory;
 use whitewater_sim::scenario::Seeds;
 use whitewater_sim::scenario::found::Found;
 use whitewater_sim::verdict::Verdict;
@@ -110,6 +111,9 @@ fn try_replay(replay: &Replay, common: &Common, program: &str, systems: &[Listed
         output.page(&report(&capsule, &capsule.subject(program), &again).page());
         Session::new(debugger, &mut output, &replay.which.file).run(&script);
         return output.finish().map(|()| exit);
+    }
+    if matches!(shown(replay.trace, common.verbose), Shown::All(_)) && !memory::can_render(&again.verdict) {
+        return Err(single_run::refuse(&capsule.loaded, "out of memory for the whole trace; remove --trace"));
     }
     let mut summary = Summary::of_batch(&batch);
     summary.add(again.verdict.clone());

@@ -11,6 +11,7 @@ use crate::runner::fuzz::thread::{Thread, is_repeated};
 use crate::runner::worker::locked;
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
+use whitewater_sim::memory;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
@@ -38,6 +39,8 @@ impl Thread<'_> {
             Outcome::Violated => true,
             // A replay has a higher event limit than a campaign, so it would not end at the same step.
             Outcome::Unmet if verdict.events >= shared.how.settings.max_events => false,
+            // Nor would it run out of memory at the same step.
+            Outcome::Unmet if memory::ran_out(&verdict) => false,
             Outcome::Unmet => !self.counts(job, &verdict),
             Outcome::Held => false,
         };
@@ -103,7 +106,7 @@ impl Thread<'_> {
         let settings = Settings { keep, ladder: true, stop_early: false, ..self.shared.how.settings };
         let plan = batch.plan(seed);
         let verdict = self.worker.new_runner(batch).run(plan.clone(), &settings).ok()?;
-        (!self.worker.is_left()).then_some((plan, verdict))
+        (!self.worker.is_left() && !memory::ran_out(&verdict)).then_some((plan, verdict))
     }
 
     /// Adds a group that an earlier process found, and writes its capsule again.

@@ -1,0 +1,102 @@
+//! Ends a run before it exhausts memory, because a failed allocation aborts the whole process.
+//!
+//! The history and the trace grow with the length of a run, and a fixed limit would reject runs that fit a larger
+//! machine. So a large run asks the allocator, from time to time, whether it could grow further.
+
+use crate::environment::Environment;
+use crate::verdict::{TERMINATES, Verdict};
+use crate::world::scene::Spectator;
+use std::hint::black_box;
+
+/// The number of events between two estimates.
+const INTERVAL: u64 = 1 << 12;
+
+/// A run that needs fewer bytes than this is not checked.
+const SMALL: u64 = 32 << 20;
+
+/// The bytes that a run needs for each client operation, and for each entry in a log or a message.
+const OPERATION: u64 = 256;
+const ENTRY: u64 = 32;
+
+/// The bytes for each record of a trace, with the tables of the debugger or of an explanation.
+const INDEXED_RECORD: u64 = 128;
+
+/// The bytes for each record of a trace that is turned into text.
+const RENDERED_RECORD: u64 = 448;
+
+/// The start of the text of [`shortage`].
+const OUT_OF_MEMORY: &str = "out of memory";
+
+/// Watches the memory of one run.
+pub(crate) struct MemoryGuard {
+    /// The number of events at which the next estimate is due.
+    next_estimate: u64,
+    /// The estimate up to which memory is known to suffice.
+    granted: u64,
+    /// The bytes for each record of the trace.
+    record: u64,
+}
+
+impl MemoryGuard {
+    pub(crate) fn new(spectator: Option<&dyn Spectator>) -> Self {
+        // Reports and exports want the contents. Without a spectator, the trace may be for printing.
+        let is_rendered = spectator.is_none_or(Spectator::wants_contents);
+        let record = if is_rendered { RENDERED_RECORD } else { INDEXED_RECORD };
+        Self { next_estimate: INTERVAL, granted: SMALL, record }
+    }
+
+    /// Returns true if the run must end now.
+    #[inline]
+    pub(crate) fn is_exhausted(&mut self, environment: &Environment) -> bool {
+        environment.tally.events >= self.next_estimate && !self.can_grow(environment)
+    }
+
+    #[cold]
+    fn can_grow(&mut self, environment: &Environment) -> bool {
+        self.next_estimate = environment.tally.events + INTERVAL;
+        let records = environment.trace.records().len() as u64;
+        let estimate =
+            operations(environment) * OPERATION + environment.entries * ENTRY + records * self.record;
+        if estimate <= self.granted {
+            return true;
+        }
+        self.granted = estimate + estimate / 8;
+        // Every table may double before the next check, which takes as much again.
+        can_allocate(self.granted)
+    }
+}
+
+/// Returns true if there is enough memory to turn the whole trace of this run into text.
+#[must_use]
+pub fn can_render(verdict: &Verdict) -> bool {
+    can_allocate(verdict.trace.len() as u64 * RENDERED_RECORD)
+}
+
+/// Returns true if a run was ended for lack of memory. Another run of its seed may end at a different step.
+#[must_use]
+pub fn ran_out(verdict: &Verdict) -> bool {
+    verdict.unmet().any(|unmet| unmet.what == TERMINATES && unmet.measured.starts_with(OUT_OF_MEMORY))
+}
+
+fn can_allocate(bytes: u64) -> bool {
+    // The probe is never written to, so it costs only address space.
+    let mut probe = Vec::<u8>::new();
+    let fits = usize::try_from(bytes).is_ok_and(|bytes| probe.try_reserve_exact(bytes).is_ok());
+    black_box(probe);
+    fits
+}
+
+/// Says how far a run came before its memory ran out.
+pub(crate) fn shortage(environment: &Environment) -> String {
+    format!(
+        "{OUT_OF_MEMORY} after {} ms of virtual time, {} steps and {} client operations; shorten `run_for` \
+         or reduce the load",
+        environment.now / 1_000_000,
+        environment.steps,
+        operations(environment)
+    )
+}
+
+fn operations(environment: &Environment) -> u64 {
+    environment.checks.history().operations().len() as u64
+}
