@@ -267,3 +267,13 @@ fn a_run_that_does_not_come_back_holds_up_nobody_else() {
     let results = fuzz.results();
     assert_eq!((results.summaries[0].totals.runs, results.summaries[0].is_complete()), (59, false));
 }
+
+#[test]
+fn progress_counts_each_failing_run_once() {
+    let fuzz = Fuzz::start(vec![job("1..19", OBEDIENT)], how(1, "1/1"), Arc::new(Shelf::default()));
+    while !fuzz.is_over() {
+        thread::yield_now();
+    }
+    let progress = fuzz.progress();
+    assert_eq!((progress.unmet, progress.found), (2, [(Property::LogMatching, 2)].into()));
+}

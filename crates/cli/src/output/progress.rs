@@ -9,7 +9,6 @@ use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 use whitewater_campaign::fuzz;
 use whitewater_campaign::group::Group;
-use whitewater_check::property::Property;
 use whitewater_report::words::grouped;
 
 /// When the first line is printed. Each later line comes after twice the time of the one before.
@@ -157,8 +156,8 @@ pub(crate) struct Pace {
     limit: Option<Duration>,
     /// What an earlier process did. It took none of this time.
     before: fuzz::Progress,
-    /// The properties that were violated so far, each with its line unless that has been printed.
-    found: BTreeMap<Property, Option<String>>,
+    /// What has failed so far, each with its line unless that has been printed.
+    found: BTreeMap<&'static str, Option<String>>,
 }
 
 impl Pace {
@@ -182,9 +181,10 @@ impl Pace {
     /// Notes a failed run. The next update shows it, if it is the first violation of its property.
     pub(crate) fn failed(&mut self, failure: &Group) {
         let Group { property, seed, scenario, capsule, .. } = failure;
-        self.found.entry(*property).or_insert_with(|| {
+        let what = if failure.is_unmet_expectation() { "an unmet expectation" } else { property.name() };
+        self.found.entry(what).or_insert_with(|| {
             let saved = capsule.as_ref().map_or(String::new(), |file| format!(", saved as {file}"));
-            Some(format!("  found {} in seed {seed} of {scenario}{saved}", property.name()))
+            Some(format!("  found {what} in seed {seed} of {scenario}{saved}"))
         });
     }
 
@@ -241,6 +241,31 @@ fn words(
 mod tests {
     use super::*;
     use whitewater_check::property::Property;
+
+    #[test]
+    fn an_unmet_expectation_is_not_announced_as_a_stall() {
+        let mut pace = Pace::silent();
+        for (seed, trail) in [(1, vec!["expectation", "finally"]), (2, Vec::new())] {
+            pace.failed(&Group {
+                scenario: "a.json".to_owned(),
+                system: String::new(),
+                bug: None,
+                property: Property::Progress,
+                trail,
+                runs: 1,
+                seed,
+                step: 1,
+                facts: Vec::new(),
+                capsule: None,
+                shrunk: None,
+                story: Default::default(),
+            });
+        }
+        assert_eq!(
+            Vec::from_iter(pace.found.into_values().flatten()),
+            ["  found an unmet expectation in seed 1 of a.json", "  found progress in seed 2 of a.json"]
+        );
+    }
 
     #[test]
     fn the_words_say_how_fast_and_how_long() {

@@ -116,7 +116,7 @@ pub struct Progress {
     pub total: u128,
     /// Virtual time of all runs in nanoseconds.
     pub time: u64,
-    /// The number of runs with an unmet expectation.
+    /// The number of runs with an unmet expectation. A stall is in `found` instead.
     pub unmet: u64,
     /// For each violated property, the number of runs.
     pub found: BTreeMap<Property, u64>,

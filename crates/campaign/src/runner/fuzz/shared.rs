@@ -88,7 +88,7 @@ pub(super) struct ThreadState {
     pub(super) done: AtomicU64,
     /// Virtual time of these runs in nanoseconds.
     pub(super) time: AtomicU64,
-    /// The number of runs with an unmet expectation.
+    /// The number of runs with an unmet expectation and no stall.
     pub(super) unmet: AtomicU64,
 }
 
@@ -183,6 +183,10 @@ impl Shared {
             progress.unmet += thread.unmet.load(Ordering::Relaxed);
         }
         for group in locked(&self.groups).iter().flat_map(Groups::iter) {
+            // These are filed under `progress`, but violate no property. `unmet` has counted them.
+            if group.is_unmet_expectation() {
+                continue;
+            }
             *progress.found.entry(group.property).or_default() += group.runs;
         }
         progress
@@ -229,7 +233,8 @@ impl ThreadState {
         locked(&self.summaries)[job].merge(summary, named);
         self.done.fetch_add(summary.totals.runs, Ordering::Relaxed);
         self.time.fetch_add(summary.totals.time, Ordering::Relaxed);
-        self.unmet.fetch_add(summary.unmet, Ordering::Relaxed);
+        let stalled = summary.missed_by.get(SETTLES).map_or(0, |found| found.runs);
+        self.unmet.fetch_add(summary.unmet.saturating_sub(stalled), Ordering::Relaxed);
     }
 }
 

@@ -52,7 +52,9 @@ impl Thread<'_> {
         shared.causes.add_exercised(exercised);
         state.done.fetch_add(1, Ordering::Relaxed);
         state.time.fetch_add(verdict.time, Ordering::Relaxed);
-        state.unmet.fetch_add(u64::from(outcome == Outcome::Unmet), Ordering::Relaxed);
+        state
+            .unmet
+            .fetch_add(u64::from(outcome == Outcome::Unmet && verdict.stalled.is_none()), Ordering::Relaxed);
         let summary = &mut locked(&state.summaries)[job];
         summary.add(verdict);
         summary.orders.merge(&orders);
