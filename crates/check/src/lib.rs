@@ -81,4 +81,3 @@ mod cause;
 mod checkers;
 mod coverage;
 mod message_name;
-mod quorum_sizes;

@@ -60,6 +60,10 @@ pub(super) fn struck(plan: &Plan, story: &Story, end: Nanos) -> Plan {
 pub(super) fn left_alone(plan: &Plan, story: &Story) -> [Plan; 2] {
     let end = plan.run_for.saturating_sub(1);
     let mut struck = Plan { settles: true, run_for: plan.run_for, ..struck(plan, story, end) };
+    // Random faults may end with a crash that leaves a bare quorum. Without `chaos`, it must be an act.
+    let is_last_crash = |act: &&TimelineAct| time_of(act) == plan.run_for && matches!(act.act, Act::Crash(_));
+    let last_crash = story.acts.iter().filter(is_last_crash).filter(|_| !plan.chaos.is_empty());
+    struck.timeline.extend(last_crash.map(|act| TimelineAct { due: Due::At(end), ..act.clone() }));
     let by_themselves = struck.clone();
     struck.timeline.extend(story.timeouts.iter().filter(|act| time_of(act) <= end).cloned());
     struck.timeline.sort_by_key(time_of);

@@ -350,3 +350,19 @@ fn chunks_add_up_to_the_snapshot() {
         assert_says(&restore(chunks), Property::StateMachineSafety, text);
     }
 }
+
+#[test]
+fn a_snapshot_does_not_undo_a_later_configuration_that_stays_in_the_log() {
+    let (old, new) = (voters(&[1, 2, 3]), voters(&[1, 2, 3, 4]));
+    let install = |members| {
+        let mut bench = led_by_n1();
+        changes(&mut bench, 1, new);
+        follow(&mut bench, 1, &[2]);
+        let follower = bench.fake(2);
+        (follower.commit, follower.applied, follower.members) = (1, 1, Some(members));
+        bench.compact(2, 1);
+        bench
+    };
+    install(new).assert_clean();
+    assert_says(&install(old), Property::MembersFromLog, "voters {n1, n2, n3, n4}");
+}

@@ -10,6 +10,7 @@ mod hostile;
 mod manual;
 mod markers;
 mod members;
+mod moments;
 mod outcome;
 mod pre_votes;
 mod quorums;

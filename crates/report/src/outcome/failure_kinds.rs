@@ -5,7 +5,7 @@
 //! property.
 
 use crate::outcome::status::Status;
-use crate::sections::exemptions::waiver_hint;
+use crate::sections::exemptions::{group_hint, waiver_hint};
 use crate::sections::failure::divergence;
 use crate::sections::headline::{UNMET, group_facts, short_heading};
 use crate::subject::Subject;
@@ -127,7 +127,10 @@ impl Of<'_> {
             trail: group.trail.join(", "),
             rate: self.rate(group.runs),
             shown_by: seed_and_step(group.seed, group.step),
-            facts: group_facts(group).into_iter().chain(self.hint(group.property)).collect(),
+            facts: group_facts(group)
+                .into_iter()
+                .chain(group_hint(group, self.summary.found.keys().copied()))
+                .collect(),
             capsule: group.capsule.clone(),
             replay: Some(group.capsule.as_ref().map_or_else(repeat, capsule)),
         }

@@ -2,7 +2,8 @@
 
 use crate::text::format::printable;
 use crate::text::styled::{Flow, Page, Style};
-use whitewater_check::exemptions::{Cause, Exemptions, KnownFailure, Waiver};
+use whitewater_campaign::group::Group;
+use whitewater_check::exemptions::{Cause, Exemptions, Frequency, KnownFailure, Waiver};
 use whitewater_check::property::{Class, Property};
 
 /// More known failures than this are only counted, so that they do not bury an explanation.
@@ -56,27 +57,37 @@ pub(crate) fn waiver_hint(property: Property, others: impl IntoIterator<Item = P
     is_suggested(&property).then(|| format!("If by design: --waive {}", names.join(",")))
 }
 
-/// [`waiver_hint`] as a line below a heading.
-pub(crate) fn waiver_line(property: Property, others: impl IntoIterator<Item = Property>) -> Page {
+/// The setting that accepts a stall, for a system that recovers slowly.
+pub(crate) const SLOW_HINT: &str = "If slow by design: raise settle_within in whitewater.toml, or with --set";
+
+/// A hint as a line below a heading.
+pub(crate) fn hint_line(hint: Option<String>) -> Page {
     let mut page = Page::new();
-    if let Some(hint) = waiver_hint(property, others) {
+    if let Some(hint) = hint {
         page.plain("  ").flowing(Style::Dim, Flow::Whole, hint).end_line();
     }
     page
 }
 
-/// The entries of the project file that accept these causes.
-pub(crate) fn known_failure_entries(causes: &[&Cause]) -> Page {
+/// What accepts a group of failures, if a correct Raft can have them.
+pub(crate) fn group_hint(group: &Group, others: impl IntoIterator<Item = Property>) -> Option<String> {
+    let is_stall = group.property == Property::Progress && !group.is_unmet_expectation();
+    if is_stall { Some(SLOW_HINT.to_owned()) } else { waiver_hint(group.property, others) }
+}
+
+/// The entry of the project file that accepts this cause.
+pub(crate) fn known_failure_entry(cause: &Cause, frequency: Option<Frequency>) -> Page {
+    let text = cause.text().replace('\\', "\\\\").replace('"', "\\\"");
+    let mut entry = format!(
+        "[[known_failure]]\nproperty = \"{}\"\ncause = \"{}\"\nreason = \"not fixed yet\"",
+        cause.property().name(),
+        printable(&text)
+    );
+    entry.extend(
+        frequency.map(|Frequency { runs, budget, .. }| format!("\nruns = {runs}\nbudget = {budget}")),
+    );
     let mut page = Page::new();
-    for cause in causes {
-        let text = cause.text().replace('\\', "\\\\").replace('"', "\\\"");
-        let entry = format!(
-            "[[known_failure]]\nproperty = \"{}\"\ncause = \"{}\"\nreason = \"not fixed yet\"",
-            cause.property().name(),
-            printable(&text)
-        );
-        entry.lines().for_each(|line| _ = page.plain("  ").flowing(Style::Dim, Flow::Whole, line).end_line());
-    }
+    entry.lines().for_each(|line| _ = page.plain("  ").flowing(Style::Dim, Flow::Whole, line).end_line());
     page
 }
 

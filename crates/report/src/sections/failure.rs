@@ -1,6 +1,6 @@
 //! The text that explains a failure. It ends with a command that runs the failure again.
 
-use crate::sections::exemptions::waiver_line;
+use crate::sections::exemptions::{SLOW_HINT, hint_line, waiver_hint};
 use crate::sections::explanation;
 use crate::sections::headline::{
     Severity, UNMET, detail, fact_lines, fail_line, heading, replay, short_heading, unmet_lines, worst_last,
@@ -97,7 +97,7 @@ impl Failures<'_> {
             let lines = last_log_lines(&verdict.trace, &logs(self.subject, verdict), first);
             page.append(headed(&format!("Last log lines of {}", first.at.node), &lines));
         }
-        page.append(waiver_line(first.property, self.summary.found.keys().copied()));
+        page.append(hint_line(waiver_hint(first.property, self.summary.found.keys().copied())));
         page.append(replay(&self.subject.again(verdict.seed)));
         Some((Severity::of(first.property), page))
     }
@@ -141,6 +141,7 @@ impl Failures<'_> {
         if matches!(shown, Shown::All(_)) {
             page.append(trace(self.subject, verdict, shown, logs));
         }
+        page.append(hint_line(verdict.stalled.as_ref().map(|_| SLOW_HINT.to_owned())));
         page.append(replay(&self.subject.again(verdict.seed)));
         (severity, page)
     }

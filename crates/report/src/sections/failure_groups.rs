@@ -2,7 +2,7 @@
 //!
 //! By default, each violated property has one heading, and only the worst failure is explained.
 
-use crate::sections::exemptions::waiver_line;
+use crate::sections::exemptions::{group_hint, hint_line};
 use crate::sections::explanation::lines;
 use crate::sections::failure::{Failures, Shown};
 use crate::sections::headline::{
@@ -202,7 +202,7 @@ impl Example<'_> {
         }
         let command =
             self.group.capsule.as_ref().map_or_else(|| self.subject.repeat(self.group.seed, ""), open);
-        page.append(waiver_line(self.group.property, self.also_violated.iter().copied()));
+        page.append(hint_line(group_hint(self.group, self.also_violated.iter().copied())));
         page.append(replay(&command));
         page
     }

@@ -27,13 +27,14 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Adds the beginning of the settle phase, in which the nodes `back` restart.
-    pub(crate) fn tell_settling(&mut self, back: u64) {
+    /// Adds the beginning of the settle phase, in which the nodes `back` restart and the nodes `down` crash.
+    pub(crate) fn tell_settling(&mut self, back: u64, down: u64) {
         let now = self.environment.now;
         if let Some(story) = &mut self.environment.story {
             story.settles(now);
         }
         let absent = self.node_set(|node| !self.environment.processes[node.slot()].up);
+        self.tell(Act::Crash(Target::Nodes(down & !absent)), None);
         self.tell(Act::Restart(Target::Nodes(back & absent)), None);
     }
 }

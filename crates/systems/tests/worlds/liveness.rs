@@ -117,3 +117,22 @@ fn a_candidate_has_time_to_overtake_a_voter_with_an_old_configuration() {
     assert_eq!(run(hurried, &Settings::default()).settling, Settling::Stalled);
     assert_eq!(run(plan, &Settings::default()).settling, Settling::Settled);
 }
+
+#[test]
+fn before_recovery_sees_the_leader_that_the_recovery_check_crashes() {
+    let run_seed = |quantifier: &str, node: &str, seed| {
+        let text = format!(
+            r#"{{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "1s",
+            "timeline": [{{ "at": "1ms", "do": {{ "timeout": {{ "node": "n1" }} }} }}],
+            "expect": [{{ "{quantifier}": "{node}.role == leader" }}] }}"#
+        );
+        let verdict = run(Plan { seed, ..parse(&text) }, &Settings::default());
+        verdict.unmet().next().map(|unmet| unmet.sentence())
+    };
+    let sentence = (1..=8).find_map(|seed| run_seed("finally", "n1", seed)).unwrap();
+    assert!(sentence.contains("crashed leader n1") && sentence.contains("`before_recovery`"), "{sentence}");
+    assert_eq!((1..=8).find_map(|seed| run_seed("before_recovery", "n1", seed)), None);
+    assert!(
+        run_seed("before_recovery", "n2", 1).unwrap().contains("before the recovery check, but it was false")
+    );
+}

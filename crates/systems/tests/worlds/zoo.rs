@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use whitewater_check::property::Property;
+use whitewater_sim::plan::Expect;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::trace::Keep;
@@ -200,6 +201,13 @@ impl Hunters {
         self.run_so(place, seed, bug, &settings)
     }
 
+    fn run_expecting(&mut self, bug: &Bug, seed: u64, expected: impl Iterator<Item = Expect>) -> Verdict {
+        let mut plan = self.scenarios[bug.campaign()].plan(seed);
+        plan.system.bug = Some(bug.name.to_owned());
+        plan.expect.extend(expected);
+        self.course.run(plan, &Settings::default()).expect("our node has every bug of the table")
+    }
+
     fn run_so(&mut self, place: &str, seed: u64, bug: Option<&Bug>, settings: &Settings) -> Verdict {
         let mut plan = self.scenarios[place].plan(seed);
         plan.system.bug = bug.map(|bug| bug.name.to_owned());
@@ -233,19 +241,24 @@ fn every_bug_has_a_seed_that_is_known_to_catch_it() {
 
 #[test]
 fn every_bug_is_caught_by_what_is_named_for_it() {
-    let mut hunters = Hunters::new();
+    let (mut hunters, mut missed) = (Hunters::new(), Vec::new());
     for (name, seed, signs) in PINS {
         let bug = find(name).expect("it is planted");
-        let verdict = hunters.run(bug.campaign(), *seed, Some(bug));
+        // Many bugs first show as a reply that comes too early. Expecting the outcome lets the run reach it.
+        let expected = signs
+            .iter()
+            .filter_map(|sign| if let Outcome(it) = sign { Some(Expect::Violates(*it)) } else { None });
+        let verdict = hunters.run_expecting(bug, *seed, expected);
         let found: Vec<_> = verdict.found().map(|finding| finding.property).collect();
         assert!(
             !found.contains(&Property::Audit),
             "{name}, seed {seed}: a node lies about its log, {found:?}"
         );
-        for sign in *signs {
-            assert!(shows(&verdict, *sign), "{name}, seed {seed}: {sign:?} does not show, but {found:?}");
-        }
+        let absent = signs.iter().filter(|sign| !shows(&verdict, **sign));
+        missed
+            .extend(absent.map(|sign| format!("{name}, seed {seed}: {sign:?} does not show, but {found:?}")));
     }
+    assert!(missed.is_empty(), "{missed:#?}");
 }
 
 /// State machines that agree are kept once where the checks are on, and no bug may be able to tell. A violation ends a

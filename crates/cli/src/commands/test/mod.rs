@@ -222,7 +222,7 @@ fn select(
         return Err(Exit::of_files(0, 0, false));
     }
     if rows.len() < before {
-        suite.omit(counted((before - rows.len()) as u64, "other scenario"), "run without --only");
+        suite.filter((before - rows.len()) as u64);
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! How reports name the properties that a system waives.
 
+mod frequency;
 mod known_failures;
 mod user_waivers;
 

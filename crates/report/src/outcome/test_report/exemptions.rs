@@ -1,19 +1,22 @@
 //! What a report says about waivers and known failures.
 
 use crate::encoding::exemptions::KnownFailureJson;
-use crate::outcome::test_report::TestReport;
-use crate::sections::exemptions::{known_failure_entries, known_note, waiver_note};
+use crate::outcome::test_report::{Suite, TestReport};
+use crate::sections::exemptions::{known_failure_entry, known_note, waiver_note};
 use crate::text::format::{counted, grouped};
 use crate::text::styled::Page;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use whitewater_campaign::fuzz::Occurrences;
 use whitewater_campaign::shard::Shard;
-use whitewater_check::exemptions::{Cause, KnownFailure, Source, Waiver};
+use whitewater_check::exemptions::{Cause, Frequency, KnownFailure, Source, Waiver};
 use whitewater_check::property::{Class, Property};
 
 /// The most entries that are printed without `-v`.
 const MAX_SUGGESTED: usize = 10;
+
+/// The command that writes the entries.
+pub(super) const RECORD: &str = "whitewater test --record-known-failures";
 
 /// A known failure and how often it occurred.
 #[derive(Debug, Serialize)]
@@ -36,24 +39,33 @@ impl TestReport {
         let is_new = |(cause, count): &(&Cause, &Occurrences)| {
             count.runs > 0 || known.iter().all(|one| one.cause != **cause)
         };
-        let causes: Vec<&Cause> = self.causes.new.iter().filter(is_new).map(|(cause, _)| cause).collect();
+        let causes: Vec<(&Cause, &Occurrences)> = self.causes.new.iter().filter(is_new).collect();
         if causes.is_empty() || !(verbose || self.suggests_known_failures) {
             return page;
         }
-        if self.is_whole_suite() && self.suggests_known_failures && !verbose {
-            let text =
-                "To accept these failures until they are fixed: whitewater test --record-known-failures";
-            page.end_line().plain(text).end_line();
-        } else if causes.len() > MAX_SUGGESTED && !verbose {
-            let count = causes.len();
-            page.end_line()
-                .plain(format!(
-                    "To accept these failures for now, add -v for {count} [[known_failure]] entries."
-                ))
-                .end_line();
-        } else {
-            page.end_line().plain("To accept these failures until they are fixed, add to whitewater.toml:");
-            page.end_line().append(known_failure_entries(&causes));
+        let is_long = causes.len() > MAX_SUGGESTED && !verbose;
+        page.end_line().plain(match (is_long, self.suite.is_some()) {
+            (true, true) => format!("To accept these failures until they are fixed, run `{RECORD}`."),
+            (true, false) => {
+                format!(
+                    "To accept these failures for now, add -v for {} [[known_failure]] entries.",
+                    causes.len()
+                )
+            }
+            (false, true) => format!("To accept these failures, run `{RECORD}`, or add to whitewater.toml:"),
+            (false, false) => {
+                "To accept these failures until they are fixed, add to whitewater.toml:".to_owned()
+            }
+        });
+        page.end_line();
+        // Counts from part of a suite would set limits that the whole suite exceeds.
+        let budget = self
+            .suite
+            .as_ref()
+            .filter(|suite| self.is_whole_suite() && !suite.is_filtered())
+            .map(Suite::budget);
+        for (cause, count) in causes.into_iter().filter(|_| !is_long) {
+            page.append(known_failure_entry(cause, budget.map(|budget| Frequency::new(count.runs, budget))));
         }
         page
     }
@@ -155,8 +167,8 @@ impl TestReport {
         let unbounded: Vec<_> =
             self.known_failures().into_iter().filter(|one| self.limit_of(one).is_none()).collect();
         let remedy = match unbounded.iter().any(|one| one.recorded.is_none()) {
-            true => "`whitewater test --record-known-failures` sets limits in whitewater.toml",
-            false => "limits apply only to `whitewater test`",
+            true => format!("`{RECORD}` sets limits in whitewater.toml"),
+            false => "limits apply only to `whitewater test`".to_owned(),
         };
         let count = counted(unbounded.len() as u64, "unbounded known failure");
         (!unbounded.is_empty() && !self.has_only_regressions())

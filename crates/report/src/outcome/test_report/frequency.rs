@@ -3,6 +3,7 @@
 //! Two bugs can have the same cause. A new one then shows only as more failing runs.
 
 use crate::outcome::failure_kinds::Kind;
+use crate::outcome::test_report::exemptions::RECORD;
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail, fail_line, replay};
 use crate::text::format::{counted, grouped, printable};
@@ -53,10 +54,7 @@ impl TestReport {
             );
             let title = "known failure is more frequent than recorded".to_owned();
             let mut kind = Kind::new(Status::of_failure(known.cause.property()), title, fact);
-            kind.facts.push(
-                "A new bug may have the same cause. If not, run `whitewater test --record-known-failures`."
-                    .to_owned(),
-            );
+            kind.facts.push(format!("A new bug may have the same cause. If not, run `{RECORD}`."));
             kind.replay = count.example.as_ref().and_then(|(seed, name)| {
                 let subject = self.record.subjects.iter().find(|one| one.scenario.name() == name)?;
                 Some(subject.repeat(*seed, "--no-known-failures"))

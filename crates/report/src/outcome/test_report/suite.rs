@@ -27,6 +27,9 @@ pub struct Suite {
     /// A decimal string, like every seed in JSON.
     first_seed: String,
     not_tested: Vec<Gap>,
+    /// Whether `--only` left scenarios out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    filtered: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,11 +43,22 @@ impl Suite {
     #[must_use]
     pub fn new(profile: &str, budget: u64, first_seed: u64) -> Self {
         let (profile, first_seed) = (profile.to_owned(), first_seed.to_string());
-        Self { profile, budget, first_seed, not_tested: Vec::new() }
+        Self { profile, budget, first_seed, not_tested: Vec::new(), filtered: false }
     }
 
     pub(super) fn budget(&self) -> u64 {
         self.budget
+    }
+
+    pub(super) fn is_filtered(&self) -> bool {
+        self.filtered
+    }
+
+    /// Records that `--only` left out this many scenarios.
+    #[doc(hidden)]
+    pub fn filter(&mut self, scenarios: u64) {
+        self.filtered = true;
+        self.omit(counted(scenarios, "other scenario"), "run without --only");
     }
 
     /// Records something that is not tested, and how to get it tested.

@@ -2,9 +2,9 @@
 //!
 //! The nemesis stops, cuts end, disks and clocks work, paused processes continue, and no message is lost any more. Only
 //! faults that the scenario marks as standing stay. In half of the runs a drawn minority is taken out, because a spare
-//! node hides bugs with quorums: those of its nodes that are down stay down, and the others crash after stage 2, or in
-//! stage 4 if the leader is among them. If the
-//! members of the cluster can change, all nodes come back, and only members have to agree. The stages are:
+//! node hides bugs with quorums. Those of its nodes that are down stay down. The others crash at once if the scenario
+//! has random crashes anyway, and otherwise after stage 2, or in stage 4 if the leader is among them. If the members of
+//! the cluster can change, all nodes come back, and only members have to agree. The stages are:
 //!
 //! 1. The scenario's clients keep running, and a command must be committed.
 //! 2. The clients stop, and the nodes must catch up. `undisturbed` has the details of these two stages.
@@ -177,27 +177,36 @@ impl<S: System> World<S> {
         self.each(everybody & !standing.broken, |world, node| world.set_condition(node, Condition::Works));
         let drifting = self.nemesis.drifting & !standing.drifting;
         self.each(drifting, |world, node| world.set_clock_rate(node, None));
-        let left_out = everybody & !self.draw_who_is_needed(self.able());
-        // A crash could repair a live node before the simulator has seen whether it is stuck.
-        let (kept_down, spare) = (left_out & !self.live(), left_out & self.live());
+        // Random crashes may strike at any time, so they may also end by leaving a bare quorum. Some elections get
+        // stuck only then. In any other scenario, a crash could repair a node before the simulator has seen it stuck.
+        let may_crash = self
+            .plan
+            .chaos
+            .iter()
+            .flat_map(|chaos| &chaos.pick)
+            .any(|pick| matches!(pick.act, Act::Crash(_)));
+        let left_out = everybody & !self.draw_who_is_needed(if may_crash { 0 } else { self.live() });
+        let spare = if may_crash { 0 } else { left_out & self.live() };
+        let kept_down = left_out & !spare;
         self.settle = self.settle.map(|settle| Settle { kept_down, spare, ..settle });
-        self.tell_settling(everybody & !kept_down);
+        self.tell_settling(everybody & !kept_down, kept_down);
+        self.each(kept_down, Self::crash);
         self.resume(everybody & !kept_down & !standing.paused);
         self.restart(everybody & !kept_down);
     }
 
     /// Draws the nodes with which the cluster must work: all that can come back, or in half of the runs a bare quorum
-    /// of them. If standing faults keep the nodes of that quorum from hearing each other, it takes all.
-    fn draw_who_is_needed(&self, able: u64) -> u64 {
-        let luck = self.environment.keys.key(Purpose::Settle, 0);
+    /// of them. If standing faults keep the nodes of that quorum from hearing each other, it takes all. The quorum has
+    /// as many of the `preferred` nodes as possible.
+    fn draw_who_is_needed(&self, preferred: u64) -> u64 {
+        let (able, luck) = (self.able(), self.environment.keys.key(Purpose::Settle, 0));
         if self.roster.founders.is_some() || luck.draw(0) & 1 == 0 {
             return able;
         }
         let (sizes, nodes) = (&self.roster.sizes, u32::from(self.plan.nodes));
         let size = sizes.election(nodes).max(sizes.commit(nodes)) as u8;
-        // Live nodes come first, so that a bare quorum has to recover from the state that the faults left.
-        let live = draw_some(able & self.live(), size, luck.subkey(1));
-        let quorum = live | draw_some(able & !self.live(), size - live.count_ones() as u8, luck.subkey(1));
+        let first = draw_some(able & preferred, size, luck.subkey(1));
+        let quorum = first | draw_some(able & !preferred, size - first.count_ones() as u8, luck.subkey(1));
         let standing = Standing::of(&self.timeline.standing);
         let working = quorum & !(standing.paused | standing.stalled | standing.broken);
         if self.would_have_quorum(working) { quorum } else { able }
@@ -402,7 +411,7 @@ impl<S: System> World<S> {
         let checks = &self.environment.checks;
         let commands = (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)?.command);
         let is_late = |command: &Command| {
-            checks.history().get(*command).is_none_or(|it| it.invoked.time > settle.since)
+            checks.history().get(*command).is_none_or(|it| it.invoked.time >= settle.since)
         };
         commands.filter(is_late).count() as u64
     }

@@ -11,7 +11,7 @@ use crate::replica::System;
 use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::liveness::exchanges::Topic;
-use crate::world::liveness::settle::Stage;
+use crate::world::liveness::settle::{Settle, Stage};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, Nanos};
 
@@ -40,8 +40,8 @@ pub(crate) struct Undisturbed {
     commits: Option<u64>,
     /// The number of events before the stage.
     events: u64,
-    /// How many writes reached a leader, or a cluster without one, and when the last one did.
-    writes: u64,
+    /// Whether a write has reached a leader, or a cluster without one, and when the last one did.
+    has_writes: bool,
     last_write: Nanos,
     /// Whether a node was found with a heartbeat interval or more of queued work.
     was_overloaded: bool,
@@ -83,7 +83,7 @@ impl<S: System> World<S> {
         let counts =
             self.environment.looks[request.to.slot()].role == Role::Leader || self.leader().is_none();
         if counts && !request.read_only {
-            self.undisturbed.writes += 1;
+            self.undisturbed.has_writes = true;
             self.undisturbed.last_write = self.environment.now;
         }
     }
@@ -107,40 +107,73 @@ impl<S: System> World<S> {
         let Some(settle) = self.settle.filter(|_| self.environment.now >= self.undisturbed.next_poll) else {
             return;
         };
-        let (now, timeout) = (self.environment.now, self.plan.timing.election_timeout_max);
-        let has_lasted = |timeouts: Nanos| now - settle.began.time >= timeout.saturating_mul(timeouts);
-        let silent_since = now.saturating_sub(timeout.saturating_mul(SILENCE));
         self.undisturbed.commits.get_or_insert(self.environment.tally.commits);
-        let is_late = now >= self.extend_deadline();
-        if (is_late || has_lasted(GRACE)) && self.find_excuse().is_some() {
+        let is_late = self.environment.now >= self.extend_deadline();
+        let is_calm = is_late || self.has_lasted(GRACE);
+        if is_calm && self.find_excuse().is_some() {
             self.skip_stage("a fault kept the cluster from recovering before the simulator's write");
         } else if settle.stage == Stage::Loaded {
-            let queued = if is_late || has_lasted(GRACE) { self.queued_work() } else { 0 };
-            self.undisturbed.was_overloaded |= queued >= self.plan.timing.heartbeat;
-            // A mild overload may pass. A severe one only builds a backlog that the next stage must drain.
-            let is_hopeless = queued >= timeout.saturating_mul(SEVERE_OVERLOAD) || self.has_too_many_events();
-            if is_hopeless || is_late && self.undisturbed.was_overloaded {
-                self.undisturbed.undecided =
-                    Some("the cluster was overloaded, and committed nothing under load");
-                self.begin_idle_stage();
-            } else if self.undisturbed.last_write < silent_since || is_late && self.undisturbed.writes == 0 {
-                self.begin_idle_stage();
-            } else {
-                self.continue_stage(is_late);
-            }
-        } else if let Some(leader) = self.leader() {
-            if has_lasted(SILENCE)
-                && !self.exchanges.any_after(silent_since, leader.bit(), self.live(), &Topic::OF_LEADER)
-            {
-                self.skip_stage("the idle leader fell silent before every node had caught up");
-            } else {
-                self.continue_stage(is_late);
-            }
-        } else if is_late || has_lasted(IDLE_ELECTION) {
-            self.begin_write_stage(Stage::Recovered);
+            self.poll_loaded_stage(is_calm, is_late);
         } else {
-            self.continue_stage(false);
+            self.poll_idle_stage(settle.began.time, is_late);
         }
+    }
+
+    fn poll_loaded_stage(&mut self, is_calm: bool, is_late: bool) {
+        let queued = if is_calm { self.queued_work() } else { 0 };
+        self.undisturbed.was_overloaded |= queued >= self.plan.timing.heartbeat;
+        // A mild overload may pass. A severe one only builds a backlog that the next stage must drain.
+        let is_hopeless = queued >= self.timeouts(SEVERE_OVERLOAD) || self.has_too_many_events();
+        let has_no_load = self.environment.now - self.undisturbed.last_write > self.timeouts(SILENCE);
+        if is_hopeless || is_late && self.undisturbed.was_overloaded {
+            self.undisturbed.undecided = Some("the cluster was overloaded, and committed nothing under load");
+            self.begin_idle_stage();
+        } else if has_no_load || is_late && !self.undisturbed.has_writes {
+            self.replace_stage(Self::begin_idle_stage);
+        } else {
+            self.continue_stage(is_late);
+        }
+    }
+
+    fn poll_idle_stage(&mut self, began: Nanos, is_late: bool) {
+        let live = self.live();
+        let Some(leader) = self.leader() else {
+            // A cluster that holds elections is not waiting for a request.
+            let is_electing =
+                self.exchanges.any_after(began, live, live, &[Topic::VoteRequest, Topic::PreVoteRequest]);
+            return match is_late && !is_electing || !is_late && self.has_lasted(IDLE_ELECTION) {
+                true => self.replace_stage(|world| world.begin_write_stage(Stage::Recovered)),
+                false => self.continue_stage(is_late),
+            };
+        };
+        let recently = self.environment.now.saturating_sub(self.timeouts(SILENCE));
+        if self.has_lasted(SILENCE)
+            && !self.exchanges.any_after(recently, leader.bit(), live, &Topic::OF_LEADER)
+        {
+            self.skip_stage("the idle leader fell silent before every node had caught up");
+        } else {
+            self.continue_stage(is_late);
+        }
+    }
+
+    fn timeouts(&self, count: Nanos) -> Nanos {
+        self.plan.timing.election_timeout_max.saturating_mul(count)
+    }
+
+    fn has_lasted(&self, timeouts: Nanos) -> bool {
+        self.settle.is_some_and(|settle| self.environment.now - settle.began.time >= self.timeouts(timeouts))
+    }
+
+    /// Begins the next stage in place of one that did not apply. The time so far counts, so that a cluster gets no
+    /// longer to recover, but half of the limit always remains for what the next stage adds.
+    fn replace_stage(&mut self, begin_next: impl FnOnce(&mut Self)) {
+        let Some(Settle { began, .. }) = self.settle else { return };
+        begin_next(self);
+        let (now, Some(settle)) = (self.environment.now, &mut self.settle) else { return };
+        let limit = settle.deadline - now;
+        let left = limit.saturating_sub(now - began.time).max(limit / 2);
+        (settle.began, settle.deadline) = (began, now + left);
+        self.environment.schedule(left, Scheduled::End);
     }
 
     fn continue_stage(&mut self, is_late: bool) {

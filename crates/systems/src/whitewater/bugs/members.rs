@@ -78,6 +78,7 @@ pub(super) const COUNTS_NEW_VOTERS_ONLY: Bug = Bug {
         Property::CommitDurability,
         Property::ElectionSafety,
         Property::LeaderCompleteness,
+        Property::AcknowledgedMeansKept,
     ],
     seen: &["camunda/camunda#57387"],
     hunted_in: Hunt::Membership,

@@ -3,7 +3,9 @@
 //! A majority decides. While the cluster goes over from one set of voters to another (joint consensus), a majority of
 //! both sets is needed. Learners receive the log and count for nothing (thesis §4.2.1).
 
-pub use crate::quorum_sizes::{InvalidQuorumSizes, QuorumSizes};
+mod quorum_sizes;
+
+pub use quorum_sizes::{InvalidQuorumSizes, QuorumSizes};
 
 use crate::types::{Command, NodeId, majority};
 use std::fmt;
