@@ -176,3 +176,13 @@ fn the_debugger_opens_any_scenario_and_exits_with_its_result() {
         "{failing:?}"
     );
 }
+
+#[test]
+fn crashed_node_shows_its_durable_state() {
+    let said = stdout(&whitewater(&["replay", "figure-8", "--exec", "g 25; p; p n1"]));
+    assert!(
+        said.contains("  n1  down       term 4   commit -    applied -    last 3     on disk\n"),
+        "{said}"
+    );
+    assert!(said.contains("down, with term 4 on disk\n  log     last index 3 (term 4) on disk\n"), "{said}");
+}

@@ -197,14 +197,23 @@ pub(crate) fn nodes(still: &Still) -> Page {
         let look = &node.look;
         page.plain(format!("  {:<3} ", node.node.to_string()));
         page.add(style(node), format!("{:<9}", part(node)));
-        page.plain(format!(
-            "  term {:<3} commit {:<4} applied {:<4} last {:<4}",
-            look.term, look.commit_index, look.last_applied, look.last_index
-        ));
+        // A node that is down has only its disk, which holds neither commitIndex nor lastApplied.
+        let (term, commit, applied, last) = match node.server.up {
+            true => {
+                (look.term, look.commit_index.to_string(), look.last_applied.to_string(), look.last_index)
+            }
+            false => (node.hard_state.term, "-".to_owned(), "-".to_owned(), last_on_disk(node)),
+        };
+        page.plain(format!("  term {term:<3} commit {commit:<4} applied {applied:<4} last {last:<4}"));
         let remarks = remarks(node, still.time).join(", ");
         page.plain(format!("  {remarks}").trim_end()).end_line();
     }
     page
+}
+
+/// The last index of a node's durable log. The entries that a snapshot covers may be unknown.
+fn last_on_disk(node: &NodeStill) -> Index {
+    node.covered_on_disk.max(node.stored.len() as Index)
 }
 
 fn part(node: &NodeStill) -> &'static str {
@@ -230,6 +239,7 @@ fn remarks(node: &NodeStill, now: Nanos) -> Vec<String> {
     let NodeStill { server, cut_off, .. } = node;
     let mut remarks = Vec::new();
     let mut remark = |holds: bool, text: String| remarks.extend(holds.then_some(text));
+    remark(!server.up, "on disk".to_owned());
     remark(server.paused, "paused".to_owned());
     remark(server.blocked, format!("waiting for fsync in step {}", grouped(server.step)));
     remark(server.inbox > 0, format!("{} queued", counted(server.inbox as u64, "event")));
@@ -251,17 +261,22 @@ fn one_node(still: &Still, node: NodeId) -> Page {
     let mut line = |label: &str, text: String| {
         page.add(Style::Dim, format!("  {label:<8}")).plain(text).end_line();
     };
-    line(&node.node.to_string(), format!("{} in term {}", part(node), look.term));
-    line(
-        "log",
-        format!(
-            "last index {}{last}{}, commitIndex {}, lastApplied {}",
-            look.last_index,
-            snapshot(node.covered),
-            look.commit_index,
-            look.last_applied
-        ),
-    );
+    if server.up {
+        line(&node.node.to_string(), format!("{} in term {}", part(node), look.term));
+        line(
+            "log",
+            format!(
+                "last index {}{last}{}, commitIndex {}, lastApplied {}",
+                look.last_index,
+                snapshot(node.covered),
+                look.commit_index,
+                look.last_applied
+            ),
+        );
+    } else {
+        line(&node.node.to_string(), format!("down, with term {} on disk", hard_state.term));
+        line("log", format!("last index {}{last}{} on disk", last_on_disk(node), snapshot(node.covered)));
+    }
     let vote = hard_state.vote.map_or("none".to_owned(), |vote| vote.to_string());
     let unsynced = counted(*unsynced as u64, "unsynced write");
     line(
