@@ -74,7 +74,7 @@ impl fmt::Display for Evidence {
             }
             CommitIndex { index } => write!(f, "{node}'s commitIndex is {index}"),
             AppliedUpTo { index } => write!(f, "{node}'s lastApplied is {index}"),
-            HadApplied { index } => write!(f, "{node}'s lastApplied was {index}"),
+            HadApplied { index } => write!(f, "{node} had applied entries up to index {index}"),
             LogUpTo { last } => write!(f, "{node}'s last log index is {last}"),
             MatchIndex { term, index, peer } => {
                 write!(f, "{node}, leader of term {term}, has matchIndex {index} for {peer}")

@@ -292,7 +292,7 @@ fn state_machine_safety_a_gap() {
     let next = bench.at(1);
     bench.apply(1, 3, 3, 13);
     let finding = bench.assert_only(Property::StateMachineSafety);
-    assert_eq!(texts(finding), ["n1's lastApplied was 1", "n1 applied c1#3 at index 3"]);
+    assert_eq!(texts(finding), ["n1 had applied entries up to index 1", "n1 applied c1#3 at index 3"]);
     assert_eq!(finding.facts[0].at, At { time: next.time - 1000, step: next.step - 1, ..next });
 }
 
@@ -308,7 +308,7 @@ fn state_machine_safety_a_gap_before_what_others_have_applied() {
     bench.checks.applied_again(at, 2..=4);
     assert_eq!(
         texts(bench.assert_only(Property::StateMachineSafety)),
-        ["n3's lastApplied was 0", "n3 applied c1#2 at index 2"]
+        ["n3 had applied entries up to index 0", "n3 applied c1#2 at index 2"]
     );
 }
 

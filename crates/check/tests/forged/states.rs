@@ -46,7 +46,7 @@ fn a_gap_after_a_restore_is_one_from_what_the_snapshot_stands_for() {
         bench.restore(2, 3, 3, 103);
         bench.apply(2, index, index, 100 + index);
         let finding = bench.assert_only(Property::StateMachineSafety);
-        assert_eq!(texts(finding)[0], "n2's lastApplied was 3");
+        assert_eq!(texts(finding)[0], "n2 had applied entries up to index 3");
     }
 }
 
