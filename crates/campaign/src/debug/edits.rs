@@ -9,6 +9,7 @@ use crate::debug::recording::record;
 use crate::debug::{Answer, Debugger};
 use crate::failures::capsule::found;
 use crate::recording::tape::left;
+use crate::why::judge_alone;
 use whitewater_check::types::Nanos;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::plan::{Act, Due, Interference, MessagePick, Plan, TimelineAct};
@@ -168,8 +169,9 @@ impl Debugger {
     fn run_again(&mut self) -> Result<(), String> {
         let plan = self.edited();
         let traps: Vec<_> = self.breaks.iter().map(|one| &one.trap).collect();
-        let (recording, log, hits) = record(self.runner.as_mut(), plan.clone(), self.stop_early, &traps)
+        let (mut recording, log, hits) = record(self.runner.as_mut(), plan.clone(), self.stop_early, &traps)
             .map_err(|refusal| refusal.to_string())?;
+        judge_alone(&mut recording.verdict, self.judges_sometimes);
         self.breaks.iter_mut().zip(hits).for_each(|(one, hits)| one.hits = hits);
         (self.plan, self.recording, self.log, self.still) = (plan, recording, log, None);
         self.refresh_condition_breaks()

@@ -34,7 +34,7 @@ use crate::debug::edits::Edit;
 use crate::debug::recording::{Moment, Recording, record, settings, watch};
 use crate::debug::still::{NodeStill, Still};
 use crate::jobs::batch::Batch;
-use crate::why::{Story, told};
+use crate::why::{Story, explain_alone, judge_alone};
 use std::ops::ControlFlow;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
@@ -58,6 +58,8 @@ pub struct Debugger {
     recording: Recording,
     log: NodeLog,
     exemptions: Exemptions,
+    /// Whether a single run can fail a `sometimes`.
+    judges_sometimes: bool,
     cursor: usize,
     breaks: Vec<Break>,
     condition_breaks: Vec<ConditionBreak>,
@@ -151,7 +153,8 @@ impl Debugger {
     ///
     /// Returns an error if the system cannot run the plan.
     pub fn new(mut runner: Box<dyn Runner>, plan: Plan, stop_early: bool) -> Result<Self, Unsupported> {
-        let (recording, log, _) = record(runner.as_mut(), plan.clone(), stop_early, &[])?;
+        let (mut recording, log, _) = record(runner.as_mut(), plan.clone(), stop_early, &[])?;
+        judge_alone(&mut recording.verdict, false);
         Ok(Self {
             runner,
             recorded: plan.clone(),
@@ -161,6 +164,7 @@ impl Debugger {
             recording,
             log,
             exemptions: Exemptions::default(),
+            judges_sometimes: false,
             cursor: 0,
             breaks: Vec::new(),
             condition_breaks: Vec::new(),
@@ -175,8 +179,10 @@ impl Debugger {
     ///
     /// Returns an error if the system cannot run the plan.
     pub fn of_batch(batch: &Batch<'_>, stop_early: bool) -> Result<Self, Unsupported> {
-        let debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_early)?;
-        Ok(Self { exemptions: batch.scenario.exemptions().clone(), ..debugger })
+        let mut debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_early)?;
+        let judges_sometimes = batch.scenario.judges_single_run();
+        judge_alone(&mut debugger.recording.verdict, judges_sometimes);
+        Ok(Self { exemptions: batch.scenario.exemptions().clone(), judges_sometimes, ..debugger })
     }
 
     /// The recording of the current run, with all changes.
@@ -362,7 +368,12 @@ impl Debugger {
 
     /// Explains the current run. The answer does not depend on the current moment.
     fn why(&mut self) -> Answer {
-        match told(self.runner.as_mut(), self.plan.clone(), &settings(self.stop_early)) {
+        match explain_alone(
+            self.runner.as_mut(),
+            self.plan.clone(),
+            &settings(self.stop_early),
+            self.judges_sometimes,
+        ) {
             Ok((_, story)) => Answer::Why(story),
             Err(refusal) => Answer::Cannot(refusal.to_string()),
         }

@@ -10,13 +10,17 @@
 //! | one node: its state and its logs over time | [`reel`] |
 //! | the trace, indexed by step, and the path of each message | [`tape`] |
 //! | the spectator that records the run | `recorder` |
+//! | the details for which a failing run is recorded again | `second_pass` |
 
 pub(crate) mod node_log;
 mod recorder;
 pub mod reel;
+mod second_pass;
 pub mod tape;
 
 pub use crate::recording::node_log::run_with_log;
+
+pub(crate) use crate::recording::recorder::ConditionHistory;
 
 use crate::recording::recorder::{Camera, Detail, Recorder};
 use crate::recording::reel::{Frame, Plight, Reel, Timers};
@@ -70,6 +74,8 @@ pub struct Film {
     pub(crate) election_timeout_max: Nanos,
     /// Whether writes survive a crash without an fsync.
     pub(crate) keeps_writes: bool,
+    /// Whether the writes that survive a crash are always the oldest ones.
+    pub(crate) keeps_write_order: bool,
     /// For each node.
     plights: Vec<Plight>,
     findings: Findings,
@@ -77,9 +83,13 @@ pub struct Film {
     leases: Leases,
     contents: Vec<Content>,
     log: NodeLog,
+    /// For each node, the number of events in its inbox, each with the first moment at which it is valid.
+    queue_lengths: Vec<Vec<(Moment, usize)>>,
+    /// The conditions of unmet expectations.
+    conditions: Vec<ConditionHistory>,
 }
 
-/// Runs a plan and records a film of it.
+/// Runs a plan and records a film of it. A failing plan is run twice if its explanation needs more detail.
 ///
 /// # Errors
 ///
@@ -89,7 +99,7 @@ pub fn film(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Film), Unsupported> {
-    shoot(runner, plan, settings, u32::MAX, Detail::States)
+    shoot(runner, plan, settings, u32::MAX, Detail::default())
 }
 
 /// Like [`film()`], but ends the run after step `last` at the latest. With `Settings::goes_on` the film also shows what
@@ -105,7 +115,7 @@ pub fn film_until(
     settings: &Settings,
     last: u32,
 ) -> Result<(Verdict, Film), Unsupported> {
-    shoot(runner, plan, settings, last, Detail::Log)
+    shoot(runner, plan, settings, last, Detail { log: true, ..Detail::default() })
 }
 
 /// Like [`film()`], but also keeps what the records of the trace are about in full; see [`Film::content`].
@@ -118,7 +128,7 @@ pub fn film_in_full(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Film), Unsupported> {
-    shoot(runner, plan, settings, u32::MAX, Detail::Contents)
+    shoot(runner, plan, settings, u32::MAX, Detail { log: true, contents: true, ..Detail::default() })
 }
 
 fn shoot(
@@ -128,15 +138,32 @@ fn shoot(
     last: u32,
     detail: Detail,
 ) -> Result<(Verdict, Film), Unsupported> {
+    let (verdict, film) = record_once(runner, plan.clone(), settings, last, detail.clone())?;
+    let needed = second_pass::needed(&detail, &plan, &verdict, &film);
+    if needed == detail {
+        return Ok((verdict, film));
+    }
+    drop((verdict, film));
+    record_once(runner, plan, settings, last, needed)
+}
+
+fn record_once(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+    last: u32,
+    detail: Detail,
+) -> Result<(Verdict, Film), Unsupported> {
     let patience = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
     let keeps_writes = plan.disk.crash_leaves == CrashLeaves::All;
-    let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes)));
+    let keeps_write_order = plan.disk.crash_leaves != CrashLeaves::Any;
+    let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail)));
     let camera = Camera { recorder: Rc::clone(&recorder), last, detail };
     let settings = Settings { keep: Keep::All, ..*settings };
     let verdict = runner.watched(plan, &settings, Box::new(camera))?;
     let film = recorder.take().developed(verdict.trace.clone());
-    Ok((verdict, Film { patience, election_timeout_max, keeps_writes, ..film }))
+    Ok((verdict, Film { patience, election_timeout_max, keeps_writes, keeps_write_order, ..film }))
 }
 
 impl Film {
@@ -150,6 +177,10 @@ impl Film {
     #[must_use]
     pub fn nodes(&self) -> u8 {
         self.reels.len() as u8
+    }
+
+    pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes()).map(NodeId)
     }
 
     /// The recorded states and logs of a node.
@@ -183,15 +214,15 @@ impl Film {
         self.leases
     }
 
-    /// What the record at this position of the trace is about in full. `None` if there is nothing more to say, or if the film
-    /// was not taken by [`film_in_full`].
+    /// What the record at this position of the trace is about in full. `None` if there is nothing more to say.
+    /// Only [`film_in_full`] always records this.
     #[must_use]
     pub fn content(&self, place: usize) -> Option<&Content> {
         let row = self.contents.binary_search_by_key(&place, |content| content.record).ok()?;
         self.contents.get(row)
     }
 
-    /// The lines that the nodes logged. Only [`film_until`] and [`film_in_full`] record them.
+    /// The lines that the nodes logged. Only [`film_until`] and [`film_in_full`] always record them.
     #[must_use]
     pub fn log(&self) -> &NodeLog {
         &self.log
@@ -205,6 +236,17 @@ impl Film {
     /// When a leader last changed its matchIndex for a peer, and the new value. `None` if it reports none.
     pub(crate) fn last_match(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
         self.matches[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
+    }
+
+    /// The changes in the number of events that wait for a node, up to a moment.
+    pub(crate) fn queue_lengths(&self, node: NodeId, until: Moment) -> &[(Moment, usize)] {
+        let lengths = &self.queue_lengths[node.slot()];
+        &lengths[..lengths.partition_point(|(moment, _)| *moment <= until)]
+    }
+
+    /// The history of the unmet `finally` or `never` with this key.
+    pub(crate) fn condition(&self, key: &str) -> Option<&ConditionHistory> {
+        self.conditions.iter().find(|it| second_pass::condition_key(it.quantifier, &it.condition) == key)
     }
 
     /// The timers of a node at a moment.

@@ -16,6 +16,8 @@ use whitewater_check::finding::Findings;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{At, Entry, Index, NodeId};
 use whitewater_sim::contents::Content;
+use whitewater_sim::plan::Quantifier;
+use whitewater_sim::predicate::Condition;
 use whitewater_sim::scene::{Leases, Scene, Spectator, Stored};
 use whitewater_sim::trace::{NodeLog, Record};
 
@@ -27,15 +29,23 @@ pub(super) struct Camera {
     pub(super) detail: Detail,
 }
 
-/// How much is recorded. Each level includes those before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Detail {
-    /// The trace and the states of the nodes.
-    States,
+/// What is recorded besides the trace and the states of the nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Detail {
     /// The lines that the nodes log.
-    Log,
+    pub(super) log: bool,
     /// The contents of the trace's records.
-    Contents,
+    pub(super) contents: bool,
+    /// The expectations whose conditions are evaluated at every moment.
+    pub(super) conditions: Vec<(Quantifier, Condition)>,
+}
+
+/// The condition of an expectation, and the moments at which its value changed. It is false before the first.
+#[derive(Clone, Debug)]
+pub(crate) struct ConditionHistory {
+    pub(crate) quantifier: Quantifier,
+    pub(crate) condition: Condition,
+    pub(crate) changes: Vec<(Moment, bool)>,
 }
 
 impl Spectator for Camera {
@@ -45,11 +55,11 @@ impl Spectator for Camera {
     }
 
     fn wants_contents(&self) -> bool {
-        self.detail >= Detail::Contents
+        self.detail.contents
     }
 
     fn wants_log(&self) -> bool {
-        self.detail >= Detail::Log
+        self.detail.log
     }
 
     fn ends(&mut self, scene: &dyn Scene) {
@@ -88,6 +98,7 @@ pub(super) struct Recorder {
     leases: Leases,
     contents: Vec<Content>,
     log: NodeLog,
+    conditions: Vec<ConditionHistory>,
 }
 
 /// One node: its reel, and its state when it was last seen.
@@ -95,6 +106,7 @@ pub(super) struct Recorder {
 struct Seen {
     reel: Reel,
     timers: Vec<(Moment, Timers)>,
+    queue_lengths: Vec<(Moment, usize)>,
     matches: BTreeMap<NodeId, (Moment, Index)>,
     frame: Frame,
     step: u32,
@@ -107,9 +119,15 @@ struct Seen {
 }
 
 impl Recorder {
-    pub(super) fn new(nodes: u8) -> Self {
+    pub(super) fn new(nodes: u8, detail: &Detail) -> Self {
         let nodes = (0..nodes).map(|_| Seen::default()).collect();
-        Self { nodes, ..Self::default() }
+        let history =
+            |(quantifier, condition)| ConditionHistory { quantifier, condition, changes: Vec::new() };
+        Self {
+            nodes,
+            conditions: detail.conditions.iter().cloned().map(history).collect(),
+            ..Self::default()
+        }
     }
 
     /// Records a scene.
@@ -125,12 +143,30 @@ impl Recorder {
                 self.snapshots.insert((node, seen.covered_on_disk), scene.snapshot_metadata(node).to_vec());
             }
         }
+        for history in &mut self.conditions {
+            let holds = scene.satisfies(&history.condition);
+            if holds != history.changes.last().is_some_and(|(_, held)| *held) {
+                history.changes.push((moment, holds));
+            }
+        }
         self.moments.push(Instant { time: scene.time(), ended, noted: scene.noted() });
     }
 
     /// Returns the film, with the trace of its run.
     pub(super) fn developed(self, records: Vec<Record>) -> Film {
-        let Self { moments, nodes, snapshots, plights, findings, mistakes, leases, contents, log } = self;
+        let Self {
+            moments,
+            mut nodes,
+            snapshots,
+            plights,
+            findings,
+            mistakes,
+            leases,
+            contents,
+            log,
+            conditions,
+        } = self;
+        let queue_lengths = nodes.iter_mut().map(|seen| std::mem::take(&mut seen.queue_lengths)).collect();
         let matches = nodes.iter().map(|seen| seen.matches.clone()).collect();
         let (reels, timers) = nodes.into_iter().map(|seen| (seen.reel, seen.timers)).unzip();
         let tape = Tape::new(records);
@@ -151,12 +187,15 @@ impl Recorder {
             patience: 0,
             election_timeout_max: 0,
             keeps_writes: false,
+            keeps_write_order: true,
             plights,
             findings,
             mistakes,
             leases,
             contents,
             log,
+            queue_lengths,
+            conditions,
         }
     }
 }
@@ -173,6 +212,9 @@ impl Seen {
         let timers = Timers { election: server.election, interval: server.interval };
         if self.timers.last().is_none_or(|(_, last)| *last != timers) {
             self.timers.push((moment, timers));
+        }
+        if self.queue_lengths.last().map_or(0, |(_, length)| *length) != server.inbox {
+            self.queue_lengths.push((moment, server.inbox));
         }
         let look = scene.look(node);
         let covered = match (server.up, ended) {

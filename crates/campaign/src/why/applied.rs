@@ -21,7 +21,10 @@ impl Slice<'_> {
         let Some(since) = film.reel(node).since(last, is_behind) else { return };
         let is_held_back =
             film.plight(node).is_some_and(|plight| plight.paused || plight.disk == DiskState::Stalled);
-        if !is_held_back && film.at(node, last).time - film.at(node, since).time > film.election_timeout_max {
+        // A node may wait until the entry is durable, and until it has handled the events in its queue.
+        let Some(durable) = film.reel(node).disk.writer(applied + 1, last) else { return };
+        let is_ready = !is_held_back && film.stored(node, applied + 1, last).is_some();
+        if is_ready && self.idle_time(node, since.max(durable.moment), last) > film.election_timeout_max {
             let text = format!(
                 "{node} advances commitIndex to {} but never applies entry {}",
                 film.frame(node, since).commit_index,
@@ -31,10 +34,22 @@ impl Slice<'_> {
         }
     }
 
+    /// Reports a node that counts entries as applied at the end of the run, although it never applied them.
+    pub(super) fn skips_last_entries(&mut self, node: NodeId, last: Moment) {
+        let (frame, end) = (self.film.frame(node, last), self.film.tape().records().len());
+        let (since, reached) = self.state_machine_before(node, end);
+        let Some(step) = self.passes_over(node, reached, (since, end)).filter(|_| frame.up) else { return };
+        // A system may report lastApplied when it hands entries to its state machine, shortly before they are applied.
+        if self.idle_time(node, self.film.after(step), last) > self.film.election_timeout_max {
+            self.blame_skip(step, reached);
+        }
+    }
+
     pub(super) fn applied(&mut self, node: NodeId, index: Index, until: Moment) {
         let film = self.film;
-        let own = |record: &Record| record.node == node && record.what == What::Applied;
-        let here = |record: &Record| own(record) && record.event().log_index() == index;
+        let here = |record: &Record| {
+            record.node == node && record.what == What::Applied && record.event().log_index() == index
+        };
         let found = self
             .records(0, film.noted(until).max(self.end_of_trace(until)))
             .rfind(|(_, record)| here(record));
@@ -42,13 +57,10 @@ impl Slice<'_> {
         let moment = film.end_of(record.step, node);
         let what =
             film.entry(node, index, moment).map_or(format!("entry {index}"), |held| named(index, held));
-        let starts = |record: &Record| record.node == node && record.what == What::Started;
-        let start = self.records(0, place).rfind(|(_, record)| starts(record));
-        let (since, life) = start.map_or((0, 0), |(place, record)| (place, record.step));
-        let first = self.records(since, place + 1).find(|(_, record)| own(record));
+        let life = self.last_record(node, What::Started, 0, place).map_or(0, |start| self.record(start).step);
         let over = film.moments()[moment].ended == Some((record.step, node));
-        if let Some((place, first)) = first.filter(|(place, first)| self.skips(node, since, *place, first)) {
-            self.begins_too_late(since, place, first);
+        if let Some(wrong) = self.out_of_order(node, place) {
+            self.applies_out_of_order(wrong);
         } else if record.step == life {
             let text = (
                 Topic::Apply,
@@ -117,63 +129,107 @@ impl Slice<'_> {
         true
     }
 
-    /// Returns true if the first entry that a process applied does not directly follow what it restored from a
-    /// snapshot.
-    fn skips(&self, node: NodeId, since: usize, place: usize, first: &Record) -> bool {
-        first.event().log_index() > self.restored_before(node, since, place) + 1
+    /// The position of the last record before `place` that set the state of a node's state machine, and its index.
+    fn state_machine_before(&self, node: NodeId, place: usize) -> (usize, Index) {
+        let sets = |what| matches!(what, What::Applied | What::Restored | What::Started);
+        match self.records(0, place).rfind(|(_, record)| record.node == node && sets(record.what)) {
+            Some((place, record)) if record.what != What::Started => (place, record.event().log_index()),
+            start => (start.map_or(0, |(place, _)| place), 0),
+        }
     }
 
-    /// Reports that the process that started at `since` skipped entries when it applied its first entry at `place`.
-    fn begins_too_late(&mut self, since: usize, place: usize, first: &Record) {
-        let (node, index) = (first.node, first.event().log_index());
-        let snapshot = match self.film.tape().records().get(since).map(Record::event) {
-            Some(TraceEvent::Started { snapshot_index, .. }) => snapshot_index,
-            _ => 0,
-        };
-        let restored = self.restored_before(node, since, place);
-        let skipped = entries(restored + 1, index - 1);
-        let text = format!("{node} applies entry {index} to a state machine that lacks {skipped}");
-        if restored == 0 && snapshot > 0 {
-            self.tell_of(125, place, "", (Topic::Apply, text));
+    /// The first application in this life of a process, up to `place`, that does not follow the one before it.
+    fn out_of_order(&self, node: NodeId, place: usize) -> Option<usize> {
+        let start = self.last_record(node, What::Started, 0, place).unwrap_or(0);
+        let mut reached = 0;
+        for (place, record) in self.records(start, place + 1).filter(|(_, record)| record.node == node) {
+            if record.what == What::Applied && record.event().log_index() != reached + 1 {
+                return Some(place);
+            } else if matches!(record.what, What::Applied | What::Restored) {
+                reached = record.event().log_index();
+            }
+        }
+        None
+    }
+
+    /// Explains why the entry that is applied at this position is not the next one.
+    fn applies_out_of_order(&mut self, place: usize) {
+        let Record { node, step, .. } = *self.record(place);
+        let index = self.record(place).event().log_index();
+        let (since, reached) = self.state_machine_before(node, place);
+        if index <= reached {
+            return self.applies_again(place, since, reached);
+        }
+        let skipped = entries(reached + 1, index - 1);
+        let text =
+            (Topic::Apply, format!("{node} applies entry {index} to a state machine that lacks {skipped}"));
+        if let TraceEvent::Started { snapshot_index: snapshot @ 1.., .. } = self.record(since).event() {
+            self.tell_of(125, place, "", text);
             self.ask(Claim::Wrote(node, snapshot.into(), self.film.before(since)));
             let text =
                 format!("{} but does not restore its snapshot at index {snapshot}", self.starts(since));
             return self.accuse_at(since, "§7", (Topic::Start, text));
         }
-        self.restart(node, place);
+        if self.record(since).what != What::Applied {
+            self.restart(node, place);
+        }
         match self
-            .taken_for_applied(node, restored, (since, place))
-            .filter(|at| self.record(*at).step != first.step)
+            .passes_over(node, reached, (since, place))
+            .filter(|earlier| self.record(*earlier).step != step)
         {
             Some(earlier) => {
-                self.tell_of(125, place, "", (Topic::Apply, text));
-                let text = format!(
-                    "{node} advances lastApplied{} without applying {skipped}",
-                    occasion(self.record(earlier))
-                );
-                self.accuse_at(earlier, "figure 2", (Topic::Start, text));
+                self.tell_of(125, place, "", text);
+                self.blame_skip(earlier, reached);
             }
-            None => {
-                self.accuse_at(place, "figure 2", (Topic::Apply, text));
-            }
+            None => self.accuse_at(place, "figure 2", text),
         }
     }
 
-    /// Returns the position of the step, between two positions, in which a node first counted entries as applied that
-    /// it had not applied.
-    fn taken_for_applied(
-        &self,
-        node: NodeId,
-        restored: Index,
-        (since, until): (usize, usize),
-    ) -> Option<usize> {
+    /// The start of the step, between two positions, after which a node's lastApplied first exceeded `reached`.
+    fn passes_over(&self, node: NodeId, reached: Index, (since, until): (usize, usize)) -> Option<usize> {
         let film = self.film;
-        let frames = film.reel(node).frames.iter().filter(|(moment, frame)| {
-            let within = (film.after(since)..=film.after(until)).contains(moment);
-            within && frame.up && frame.last_applied > restored
-        });
-        let (place, _) = film.event(node, frames.map(|(moment, _)| *moment).next()?)?;
-        Some(place)
+        let ended = film.end_of(self.record(since).step, node);
+        let moment = film.reel(node).first(ended, |frame| frame.up && frame.last_applied > reached)?;
+        film.event(node, moment).map(|(place, _)| place).filter(|place| *place < until)
+    }
+
+    /// Blames the step that begins at this position for moving lastApplied past entries after `reached`.
+    fn blame_skip(&mut self, place: usize, reached: Index) {
+        let event = self.record(place);
+        let (node, moment) = (event.node, self.film.end_of(event.step, event.node));
+        let claimed = self.film.frame(node, moment).last_applied;
+        let skipped = match self.film.entry(node, claimed, moment).filter(|_| claimed == reached + 1) {
+            Some(held) => named(claimed, held),
+            None => entries(reached + 1, claimed),
+        };
+        let text =
+            format!("{node} advances lastApplied to {claimed}{} without applying {skipped}", occasion(event));
+        self.accuse_at(place, "figure 2", (Topic::Start, text));
+    }
+
+    /// Explains an application at `place` to a state machine that had reached a later index at `since`.
+    fn applies_again(&mut self, place: usize, since: usize, reached: Index) {
+        let (film, record) = (self.film, self.record(place));
+        let (node, index) = (record.node, record.event().log_index());
+        let text = format!(
+            "{node} applies entry {index} to a state machine that already has entries up to {reached}"
+        );
+        let ended = film.end_of(self.record(since).step, node);
+        let lagging = film.reel(node).first(ended, |frame| frame.last_applied < reached);
+        // The bug is where lastApplied fell behind the state machine, if an earlier step shows that.
+        match lagging.filter(|moment| film.event(node, *moment).is_some_and(|(_, it)| it.step < record.step))
+        {
+            Some(moment) if film.frame(node, moment).last_applied + 1 == index => {
+                self.tell_of(125, place, "", (Topic::Apply, text));
+                let text = format!(
+                    "{node} has lastApplied {}{}, although its state machine is at index {reached}",
+                    index - 1,
+                    self.trigger(node, moment)
+                );
+                self.accuse(node, moment, "figure 2", text);
+            }
+            _ => self.accuse_at(place, "figure 2", (Topic::Apply, text)),
+        }
     }
 
     /// A step that ended the run may be incomplete. The whole trace counts then.

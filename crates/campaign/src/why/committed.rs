@@ -9,7 +9,7 @@ use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_sim::administered::Administered;
-use whitewater_sim::trace::What;
+use whitewater_sim::trace::{Record, What};
 
 /// An acknowledgement that a leader has received.
 #[derive(Clone, Copy, Debug)]
@@ -82,7 +82,8 @@ impl Slice<'_> {
         let noun = if enough.iter().any(|one| self.lacks(*one, index, held)) { "acks" } else { "replicas" };
         let tally = self.tally(noun, (node, moment), members, copies);
         self.counted_in(node, moment, members, copies);
-        if !self.tells_acknowledgements() && self.has_heard(node, moment) {
+        let is_count_known = self.tells_acknowledgements() || !self.has_heard(node, moment);
+        if !is_count_known {
             self.tell_of(90, place, "§5.3", (Topic::Commit, format!("{node} commits {what}")));
         } else if !members.has_quorum(copies) {
             self.stale_ack(node, index, copies, moment);
@@ -102,7 +103,9 @@ impl Slice<'_> {
         }
         let ours = self.film.reel(node).memory.whole(moment);
         enough.iter().for_each(|one| self.backed(node, index, &ours, *one));
-        self.backed_by_itself(node, index, held, (place, moment), copies);
+        if is_count_known {
+            self.backed_by_itself(node, index, held, (place, moment), copies);
+        }
         if self.contested.is_some_and(|contested| contested == (index, held)) {
             let when = |one: &Acknowledged| Some((one.by, self.sent_at(one.arrived)?.1));
             let counted: Vec<_> = enough.iter().filter_map(when).chain([(node, moment)]).collect();
@@ -174,14 +177,13 @@ impl Slice<'_> {
                 record.what == What::Received(Kind::AppendEntriesReply) && record.granted() == Some(true);
             // A peer cannot hold more of the leader's log than the log contains.
             let last = || self.film.frame(node, self.film.before(place)).last_index;
-            if record.node != node
-                || !reply
-                || Term::from(record.term) != term
-                || record.event().log_index() > last()
-            {
+            if record.node != node || !reply || Term::from(record.term) != term {
                 continue;
             }
-            let new = Acknowledged { by: record.peer, index: record.event().log_index(), arrived: place };
+            let new = Acknowledged { by: record.peer, index: self.acked_index(place), arrived: place };
+            if new.index > last() {
+                continue;
+            }
             match highest.iter_mut().find(|one| one.by == new.by) {
                 Some(one) if new.index > one.index => *one = new,
                 Some(_) => {}
@@ -199,17 +201,18 @@ impl Slice<'_> {
     /// Returns true if the system reports which AppendEntries replies accept, and up to which index. Otherwise the
     /// copies that a leader counted are unknown.
     pub(super) fn tells_acknowledgements(&self) -> bool {
-        let replies = |what: What| what == What::Received(Kind::AppendEntriesReply);
-        let mut records = self.film.tape().records().iter();
-        self.film.nodes() == 1 || records.any(|record| replies(record.what) && record.granted().is_some())
+        self.film.nodes() == 1 || self.reported().acks
     }
 
     /// Returns true if a node had received a message by this moment that may have been an acknowledgement.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only messages can be acknowledgements")]
     fn has_heard(&self, node: NodeId, moment: Moment) -> bool {
-        let may_be = |what: What| {
-            matches!(what, What::Received(Kind::AppendEntriesReply) | What::Received(Kind::Other))
+        let may_be = |record: &Record| match record.what {
+            What::Received(Kind::AppendEntriesReply | Kind::Other) => true,
+            What::Received(Kind::Named(_)) => Administered::of(record).is_none(),
+            _ => false,
         };
-        self.records(0, self.film.noted(moment)).any(|(_, record)| record.node == node && may_be(record.what))
+        self.records(0, self.film.noted(moment)).any(|(_, record)| record.node == node && may_be(record))
     }
 
     /// A node that acknowledges an entry must hold the entry and everything before it, on its disk (figure 2). Reports

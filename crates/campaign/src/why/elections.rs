@@ -22,6 +22,8 @@ struct Ballot {
     granted: Vec<(NodeId, usize)>,
     /// All other replies, as text.
     odd: Vec<String>,
+    /// Whether a reply does not say if it grants the vote.
+    has_unreported: bool,
 }
 
 impl Slice<'_> {
@@ -30,7 +32,7 @@ impl Slice<'_> {
         let Some(moment) = self.film.reel(node).first(0, leads) else { return };
         let ballot = self.ballot(node, term, moment);
         let voters = ballot.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
-        let told = self.tells_votes(moment);
+        let told = self.tells_votes(moment) && !ballot.has_unreported;
         let without = self.without(node, moment);
         let members = self.decided_in(node, moment, voters);
         let tally = self.tally("votes", (node, moment), members, voters);
@@ -70,7 +72,11 @@ impl Slice<'_> {
             }
             let (peer, of) = (record.peer, Term::from(record.term));
             let again = ballot.granted.iter().any(|(voter, _)| *voter == peer);
-            match (record.granted() == Some(true), of == term) {
+            let Some(granted) = record.granted() else {
+                ballot.has_unreported = true;
+                continue;
+            };
+            match (granted, of == term) {
                 (true, true) if again => ballot.odd.push(format!("{peer}'s vote twice")),
                 (true, true) => ballot.granted.push((peer, place)),
                 (true, false) => ballot.odd.push(format!("{peer}'s vote from term {of}")),

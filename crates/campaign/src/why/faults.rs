@@ -1,7 +1,7 @@
 //! Adds the crashes, restarts, pauses, disk faults and clock faults that affected the steps of an explanation.
 
 use crate::recording::Moment;
-use crate::why::format::{entries, list, millis};
+use crate::why::format::{count, entries, list, millis};
 use crate::why::slice::{Slice, Told, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
@@ -127,7 +127,7 @@ impl Slice<'_> {
         }
     }
 
-    fn pause(&mut self, place: usize) {
+    pub(super) fn pause(&mut self, place: usize) {
         let Record { node, time, .. } = *self.record(place);
         let ends =
             |record: &Record| record.node == node && matches!(record.what, What::Resumed | What::Crashed);
@@ -136,7 +136,7 @@ impl Slice<'_> {
         self.fault(place, format!("{node} is paused{length}"));
     }
 
-    fn stalled_disk(&mut self, node: NodeId, until: usize) {
+    pub(super) fn stalled_disk(&mut self, node: NodeId, until: usize) {
         if let Some(place) = self.last_record(node, What::Disk(DiskState::Stalled), 0, until)
             && self.first_record(node, What::Disk(DiskState::Works), place, until).is_none()
         {
@@ -170,6 +170,10 @@ impl Slice<'_> {
         let crashes = match (has(What::Halted), has(What::Failed)) {
             (true, true) => format!("{node}'s disk write fails; {node} crashes"),
             (true, false) => format!("{node} halts"),
+            (false, _) if self.is_recovery_crash(place) => {
+                let role = if self.was_leader(place) { " while leader" } else { "" };
+                format!("{node} is crashed by the recovery check{role}")
+            }
             (false, _) => format!("{node} crashes"),
         };
         let effect = match loses {
@@ -185,16 +189,60 @@ impl Slice<'_> {
         let record = self.record(crash);
         let TraceEvent::Crashed { survived, lost: lost @ 1.. } = record.event() else { return String::new() };
         let all = survived + lost;
-        if survived == 0 {
-            return format!(" and loses {lost} unsynced write{}", if lost == 1 { "" } else { "s" });
-        }
-        let text = format!(" and loses {lost} of {all} separate unsynced writes");
-        if all > MAX_WRITES {
-            return text;
-        }
         let own = self.records(0, crash).rev().filter(|(_, other)| other.node == record.node);
-        let writes: Vec<String> = own.filter_map(|(_, other)| write(other)).take(all as usize).collect();
-        format!("{text} ({})", list(writes.iter().rev()))
+        let writes = own.filter_map(|(place, _)| self.write(place)).take(all.min(MAX_WRITES) as usize);
+        let mut writes: Vec<String> = writes.collect();
+        writes.reverse();
+        let text = match survived {
+            0 => format!(" and loses {}", count(lost.into(), "unsynced write", "unsynced writes")),
+            _ => format!(" and loses {lost} of {all} separate unsynced writes"),
+        };
+        // If all writes are lost, the restart shows what is missing, except for named values.
+        let is_listed = survived > 0 || writes.iter().any(|write| write.contains('`'));
+        if !is_listed || all > MAX_WRITES {
+            text
+        } else if survived == 0 || !self.film.keeps_write_order {
+            format!("{text} ({})", list(writes))
+        } else {
+            let (kept, lost) = writes.split_at(writes.len().min(survived as usize));
+            format!("{text} (kept: {}; lost: {})", list(kept), list(lost))
+        }
+    }
+
+    /// What the record at this position writes to disk, if anything.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only these records are writes")]
+    fn write(&self, place: usize) -> Option<String> {
+        let main = match self.record(place).event() {
+            TraceEvent::Wrote { from: None, term: 0, .. } => None,
+            TraceEvent::Wrote { from: None, term, .. } => Some(format!("term {term}")),
+            TraceEvent::Wrote { from: Some(from), entries: 0, .. } => {
+                Some(format!("truncation from index {from}"))
+            }
+            TraceEvent::Wrote { from: Some(from), entries: count, .. } => {
+                Some(entries(from.into(), Index::from(from) + Index::from(count) - 1))
+            }
+            TraceEvent::WroteSnapshot { last_index, .. } => Some(format!("snapshot at index {last_index}")),
+            _ => return None,
+        };
+        let parts: Vec<String> = main.into_iter().chain(self.named_values(place)).collect();
+        Some(if parts.is_empty() { "metadata".to_owned() } else { parts.join(" + ") })
+    }
+
+    /// The named values that the write at this position changes. The simulator logs each one before the write.
+    fn named_values(&self, write: usize) -> Vec<String> {
+        let node = self.record(write).node;
+        let is_write =
+            |record: &Record| matches!(record.what, What::Wrote | What::WroteSnapshot | What::Started);
+        let previous = self.records(0, write).rfind(|(_, record)| record.node == node && is_write(record));
+        let staged = previous.map_or(0, |(place, _)| place)..write;
+        let lines =
+            self.film.log().lines().filter(|line| line.at.node == node && staged.contains(&line.record));
+        let changes = lines.filter_map(|line| line.text.strip_prefix("disk: next record "));
+        let names = changes.filter_map(|change| match change.strip_prefix("deletes ") {
+            Some(name) => Some(format!("deletion of `{name}`")),
+            None => Some(format!("value `{}`", change.strip_prefix("stores ")?.split_once(" = ")?.0)),
+        });
+        names.collect()
     }
 
     /// The start of a sentence about a process that starts, such as `n1 restarts in term 2`.
@@ -203,18 +251,4 @@ impl Slice<'_> {
         let again = if self.first_record(node, What::Started, 0, place).is_some() { "re" } else { "" };
         format!("{node} {again}starts in term {term}")
     }
-}
-
-/// What a record writes to disk, if anything.
-#[expect(clippy::wildcard_enum_match_arm, reason = "only these records are writes")]
-fn write(record: &Record) -> Option<String> {
-    Some(match record.event() {
-        TraceEvent::Wrote { from: None, term, .. } => format!("term {term}"),
-        TraceEvent::Wrote { from: Some(from), entries: 0, .. } => format!("truncation from index {from}"),
-        TraceEvent::Wrote { from: Some(from), entries: count, .. } => {
-            entries(from.into(), Index::from(from) + Index::from(count) - 1)
-        }
-        TraceEvent::WroteSnapshot { last_index, .. } => format!("snapshot at index {last_index}"),
-        _ => return None,
-    })
 }

@@ -84,6 +84,11 @@ pub(super) fn end((index, term): (Index, Term)) -> String {
     if index == 0 { "is empty".to_owned() } else { format!("ends at entry {index} (term {term})") }
 }
 
+/// A number with its noun, such as `1 entry`.
+pub(super) fn count(number: u64, one: &str, many: &str) -> String {
+    format!("{number} {}", if number == 1 { one } else { many })
+}
+
 /// A duration in whole milliseconds.
 pub(super) fn millis(nanos: Nanos) -> String {
     format!("{}ms", nanos / 1_000_000)
@@ -118,6 +123,10 @@ pub(super) fn message(record: &Record) -> String {
         }
         Some(Payload::AppendEntries { prev_log_index, .. }) => {
             format!(", {}", entries(Index::from(prev_log_index) + 1, last))
+        }
+        // The trace cannot tell index 0 from an index that the system omits.
+        Some(Payload::AppendEntriesReply { success: Some(true), match_index: 0 }) => {
+            return format!("ack (term {term})");
         }
         Some(Payload::AppendEntriesReply { success: Some(true), .. }) => {
             return format!("ack (term {term}, index {last})");

@@ -18,17 +18,20 @@
 //! | a configuration, transfer, pre-vote or lease mattered | `features` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
-//! | the cluster makes no progress | `stalled`, `unelected`, `removed` |
+//! | the cluster makes no progress | `stalled`, `unelected`, `removed`, `backlog`, `settle` |
+//! | an expectation was not met | `expectations` |
 //!
 //! `roots` chooses the first claims and `slice` works through them. `invariants` adds violated protocol
 //! invariants. `selection` merges and orders the lines, with the faults that `faults` and `network` find
-//! relevant. `format` turns values into text.
+//! relevant. `reported` knows which message fields the system omits. `format` turns values into text.
 
 mod applied;
+mod backlog;
 mod clients;
 mod committed;
 mod elections;
 mod entry_origin;
+mod expectations;
 mod faults;
 mod features;
 mod format;
@@ -39,13 +42,18 @@ mod persistence;
 mod reads;
 mod received;
 mod removed;
+mod reported;
 mod roots;
 mod selection;
+mod settle;
 mod slice;
 mod snapshots;
 mod stalled;
 mod terms;
 mod unelected;
+
+#[doc(hidden)]
+pub use crate::why::expectations::judge_alone;
 
 use crate::jobs::batch::Batch;
 use crate::recording::{Film, film};
@@ -111,8 +119,33 @@ pub fn told(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Story), Unsupported> {
+    explain(runner, plan, settings, |_| ())
+}
+
+/// Like [`told`], but judges the run as the only one of its scenario; see [`judge_alone`].
+///
+/// # Errors
+///
+/// Returns an error if the system cannot run the plan.
+#[doc(hidden)]
+pub fn explain_alone(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+    judges_sometimes: bool,
+) -> Result<(Verdict, Story), Unsupported> {
+    explain(runner, plan, settings, |verdict| judge_alone(verdict, judges_sometimes))
+}
+
+fn explain(
+    runner: &mut dyn Runner,
+    plan: Plan,
+    settings: &Settings,
+    judge: impl FnOnce(&mut Verdict),
+) -> Result<(Verdict, Story), Unsupported> {
     let with_history = Settings { history: true, ..*settings };
     let (mut verdict, film) = film(runner, plan, &with_history)?;
+    judge(&mut verdict);
     let story = why(&film, &verdict);
     verdict.history = verdict.history.filter(|_| settings.history);
     Ok((verdict, story))

@@ -143,7 +143,7 @@ fn failed_link(record: &Record) -> Option<(NodeId, NodeId)> {
     }
 }
 
-fn describe(partition: Partition) -> String {
+pub(super) fn describe(partition: Partition) -> String {
     let named = nodes(partition.nodes);
     match partition.shape {
         Shape::Isolated => format!("a partition isolates {named}"),

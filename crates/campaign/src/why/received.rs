@@ -33,16 +33,24 @@ pub(super) struct Received {
     answer: Option<(bool, Index)>,
 }
 
-/// A broken rule: whether the sender broke it, its section, and a description.
+/// A broken rule: which node broke it, its section, and a description.
 pub(super) struct Breach {
-    by_sender: bool,
+    by: Culprit,
     section: &'static str,
     text: String,
 }
 
+/// The end of a message that broke a rule.
+enum Culprit {
+    Sender,
+    Receiver,
+    /// One of the two. The trace does not show which.
+    Unknown,
+}
+
 impl Breach {
     fn of(section: &'static str, text: String) -> Self {
-        Self { by_sender: false, section, text }
+        Self { by: Culprit::Receiver, section, text }
     }
 }
 
@@ -51,7 +59,7 @@ impl Slice<'_> {
     pub(super) fn received(&self, place: usize) -> Option<Received> {
         let tape = self.film.tape();
         let record = tape.records()[place];
-        if record.what != What::Received(Kind::AppendEntries) {
+        if record.what != What::Received(Kind::AppendEntries) || !self.reported().entries {
             return None;
         }
         let Payload::AppendEntries { prev_log_index, .. } = record.event().payload()? else { return None };
@@ -76,10 +84,11 @@ impl Slice<'_> {
 
     /// Reports a broken rule in a step. Returns true if there is one.
     pub(super) fn judge(&mut self, received: &Received) -> bool {
-        let Some(Breach { by_sender, section, text }) = self.breach(received) else { return false };
-        match by_sender {
-            true => self.accuse_at(received.sent_at, section, text),
-            false => self.accuse(received.node, received.moment, section, (Topic::Log, text)),
+        let Some(Breach { by, section, text }) = self.breach(received) else { return false };
+        match by {
+            Culprit::Sender => self.accuse_at(received.sent_at, section, text),
+            Culprit::Receiver => self.accuse(received.node, received.moment, section, (Topic::Log, text)),
+            Culprit::Unknown => self.tell(210, received.node, received.moment, section, (Topic::Log, text)),
         }
         true
     }
@@ -278,16 +287,10 @@ impl Slice<'_> {
                 );
                 Breach::of("§5.3", text)
             }),
-            Some(new) => {
-                self.misplaced(received, index, new).filter(|_| new.command != theirs.command).or_else(|| {
-                    let text = format!(
-                        "{leader} sends {} to {node}, but its own log has {}",
-                        named(index, new),
-                        named(index, theirs)
-                    );
-                    Some(Breach { by_sender: true, section: "§5.3", text })
-                })
-            }
+            Some(new) => self
+                .misplaced(received, index, new)
+                .filter(|_| new.command != theirs.command)
+                .or_else(|| Some(self.altered(received, index, new, theirs))),
             None => {
                 let text = format!(
                     "{node} acks {} but appends only up to index {}",
@@ -297,6 +300,32 @@ impl Slice<'_> {
                 received.answer.is_some_and(|(accepts, _)| accepts).then(|| Breach::of("§5.3", text))
             }
         }
+    }
+
+    /// The node stored `new` where the leader's log has `theirs`. The message shows which of them changed the entry.
+    fn altered(&self, received: &Received, index: Index, new: Entry, theirs: Entry) -> Breach {
+        let Received { node, leader, previous, place, sent_at, .. } = *received;
+        let carried = [place, sent_at].into_iter().find_map(|at| self.film.content(at)?.carries.as_ref());
+        let (stored, original) = (named(index, new), named(index, theirs));
+        let (by, text) = match carried.and_then(|entries| entries.get((index - previous - 1) as usize)) {
+            Some(sent) if *sent == new => (
+                Culprit::Sender,
+                format!("{leader} sends {stored} to {node}, but its own log has {original}"),
+            ),
+            Some(sent) => (
+                Culprit::Receiver,
+                format!("{node} stores {stored}, but {leader} sent {}", named(index, *sent)),
+            ),
+            None => {
+                let text = format!(
+                    "{node} stores {stored} on {}, but {leader}'s log has {original}; the trace does not show \
+                     which of the two the message contained",
+                    self.request(received)
+                );
+                (Culprit::Unknown, text)
+            }
+        };
+        Breach { by, section: "§5.3", text }
     }
 
     /// Returns a breach if the node put an entry of the message at a wrong index.

@@ -15,8 +15,8 @@ use whitewater_sim::verdict::{Outcome, Settling};
 const CAUSES: usize = 2;
 
 impl Slice<'_> {
-    /// Starts with the first finding. Without a finding, starts with what keeps the cluster from making progress. If
-    /// the cluster does make progress, there is nothing to explain, even if an expectation was not met.
+    /// Starts with the first finding. Without a finding, starts with what keeps the cluster from making progress, and
+    /// with the expectations that were not met.
     pub(super) fn begin(&mut self) {
         if self.film.moments().is_empty() {
             return;
@@ -25,8 +25,14 @@ impl Slice<'_> {
         match verdict.found().next() {
             Some(finding) => self.begin_with(finding),
             None if verdict.stalled.is_some() => self.stalled(),
-            None if verdict.outcome() == Outcome::Unmet && verdict.settling != Settling::Settled => {
-                self.stalled();
+            None if verdict.outcome() == Outcome::Unmet => {
+                if verdict.settling != Settling::Settled {
+                    self.stalled();
+                }
+                // A step that broke a rule is the better answer.
+                if !self.has_blame() {
+                    self.unmet_expectations();
+                }
             }
             None => {}
         }
@@ -340,7 +346,7 @@ impl Slice<'_> {
     }
 
     /// Adds the event that began a step, and the messages that led to it.
-    fn steps_to(&mut self, step: u32) {
+    pub(super) fn steps_to(&mut self, step: u32) {
         let tape = self.film.tape();
         let is_told = self.lines_of(step).next().is_some();
         for (place, event) in tape.causes(step).take(if is_told { 1 } else { CAUSES }) {

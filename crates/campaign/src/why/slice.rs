@@ -4,6 +4,7 @@ use crate::recording::tape::{begins_step, left};
 use crate::recording::{Film, Moment};
 use crate::why::Line;
 use crate::why::format::{members, occasion};
+use crate::why::reported::Reported;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::membership::Membership;
@@ -57,6 +58,8 @@ pub(super) enum Topic {
     /// What the network does to a message that the step sends.
     Network,
     Crash,
+    /// What the step or the fault means for an expectation.
+    Outcome,
     /// The state that the other lines lead to.
     End,
 }
@@ -94,6 +97,8 @@ pub(super) struct Slice<'a> {
     pub(super) false_acks: Vec<(usize, String)>,
     /// Caches `adopts_on_append`.
     pub(super) on_append: OnceCell<bool>,
+    /// Caches `reported`.
+    pub(super) reported: OnceCell<Reported>,
     open: VecDeque<(u8, Claim)>,
     done: BTreeSet<Claim>,
     /// The number of claims between the current one and the facts.
@@ -125,6 +130,7 @@ impl<'a> Slice<'a> {
             lagging: None,
             false_acks: Vec::new(),
             on_append: OnceCell::new(),
+            reported: OnceCell::new(),
             told: Vec::new(),
             open: VecDeque::new(),
             done: BTreeSet::new(),
@@ -306,7 +312,7 @@ impl<'a> Slice<'a> {
 
     /// All nodes.
     pub(super) fn all(&self) -> impl Iterator<Item = NodeId> + use<> {
-        members((1 << self.film.nodes()) - 1)
+        self.film.node_ids()
     }
 
     /// The moments at which steps of a node ended, in order.

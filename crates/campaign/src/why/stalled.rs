@@ -24,22 +24,23 @@ impl Slice<'_> {
     pub(super) fn stalled(&mut self) {
         let film = self.film;
         let last = film.moments().len().saturating_sub(1);
-        let settling = self.records(0, usize::MAX).rfind(|(_, record)| record.what == What::Settling);
-        let since = settling.map_or(0, |(place, _)| place);
-        if let Some((place, _)) = settling {
-            let up = self.all().filter(|node| film.frame(*node, last).up);
-            self.tell_of(200, place, "§5.6", format!("fault injection ends (running: {})", list(up)));
-        }
+        let since = self.settle_start().unwrap_or(0);
+        self.settle_start().into_iter().for_each(|start| self.faults_end(start));
+        self.show_recovery_crashes();
+        // The recovery check crashes the leader only once the cluster has caught up, so earlier trouble was resolved.
+        let unresolved = self.forced_failover().unwrap_or(since);
         self.all().for_each(|node| self.plight(node, last));
         self.all().for_each(|node| self.halts(node, since, last));
         self.all().for_each(|node| _ = self.wrong_configuration(node, last));
         if self.stuck_request(last) {
             return;
         }
-        self.unelected(since);
+        self.unelected(unresolved);
         self.all().for_each(|node| self.ignores_newer_term(node, last));
         self.all().for_each(|node| self.stops_applying(node, last));
-        self.rejections(since);
+        self.all().for_each(|node| self.skips_last_entries(node, last));
+        self.all().for_each(|node| self.backlog(node, last));
+        self.rejections(unresolved);
         self.heartbeats(since);
         for (node, term) in self.leaders(last) {
             let frame = film.frame(node, last);
@@ -54,6 +55,8 @@ impl Slice<'_> {
             self.tell(190, node, last, "§5.3", text);
             self.brings_nothing_through(node, last);
             self.followers(node, last);
+            self.peers(node, last)
+                .for_each(|peer| self.falls_behind(node, peer, film.before(unresolved), last));
             self.hands_over_for_ever(node);
         }
         self.stuck_exchanges(since, last);
@@ -203,13 +206,17 @@ impl Slice<'_> {
         self.accuse(node, moment, "§5.1", text);
     }
 
-    /// Counts how many times each node rejected entries of each leader, and finds out which of the two is wrong.
+    /// Counts how many times each node has rejected entries of each leader without catching up, and finds out which of
+    /// the two is wrong.
     fn rejections(&mut self, since: usize) {
         let mut rejected: BTreeMap<(NodeId, NodeId), Vec<usize>> = BTreeMap::new();
         for (place, record) in self.records(since, usize::MAX) {
             let reply = record.what == What::Received(Kind::AppendEntriesReply);
+            let link = (record.peer, record.node);
             if reply && record.granted() == Some(false) {
-                rejected.entry((record.peer, record.node)).or_default().push(place);
+                rejected.entry(link).or_default().push(place);
+            } else if reply && rejected.get(&link).is_some_and(|places| self.resolves(place, places[0])) {
+                rejected.remove(&link);
             }
         }
         for ((node, leader), places) in rejected.into_iter().filter(|(_, places)| places.len() > 1) {
@@ -233,6 +240,13 @@ impl Slice<'_> {
                 self.goes_back_no_further(node, leader, &places);
             }
         }
+    }
+
+    /// Returns true if the follower whose reply arrives at `reply` has what its leader had at an earlier `rejection`.
+    fn resolves(&self, reply: usize, rejection: usize) -> bool {
+        let (film, Record { node: leader, peer, .. }) = (self.film, *self.record(reply));
+        let (index, term) = film.last(leader, film.before(rejection));
+        index == 0 || film.term_at(peer, index, film.before(reply)) == Some(term)
     }
 
     /// A leader whose entries are rejected must go back in its log (§5.3), but not behind an index that the follower
@@ -366,6 +380,10 @@ impl Slice<'_> {
     fn brings_nothing_through(&mut self, leader: NodeId, last: Moment) {
         let film = self.film;
         let frame = film.frame(leader, last);
+        // The commit may be waiting in the leader's queue.
+        if !self.tells_acknowledgements() || self.backlogged_since(leader, last).is_some() {
+            return;
+        }
         let mut copies = self.copies(leader, frame.term, last);
         copies.push((leader, film.reel(leader).disk.whole(last).len() as Index));
         copies.sort_by_key(|(_, index)| std::cmp::Reverse(*index));
@@ -430,14 +448,16 @@ impl Slice<'_> {
                 self.tell(130, leader, last, "§5.3", text);
                 continue;
             };
-            // A leader may back off from a node that is down.
-            if up {
+            // A leader may back off from a node that is down, or that has not yet read its earlier messages.
+            if up && self.backlogged_since(peer, last).is_none() {
                 self.leaves_out(leader, peer);
             }
             self.sends_snapshot(leader, peer);
             let answer = said.map_or(String::new(), |(_, said)| match said.granted() {
-                Some(true) => format!(" and it last acked index {}", said.event().log_index()),
-                Some(false) | None => String::new(),
+                Some(true) if self.tells_acknowledgements() => {
+                    format!(" and it last acked index {}", said.event().log_index())
+                }
+                Some(_) | None => String::new(),
             });
             let acked = self.copies(leader, self.film.frame(leader, last).term, last);
             let is_explained = self.has_blame();
@@ -480,7 +500,8 @@ impl Slice<'_> {
     /// Reports the crash of a node that is down at the end.
     fn stays_down(&mut self, node: NodeId) {
         let crash = |record: &Record| record.node == node && record.what == What::Crashed;
-        if let Some((place, _)) = self.records(0, usize::MAX).rfind(|(_, record)| crash(record)) {
+        let crash = self.records(0, usize::MAX).rfind(|(_, record)| crash(record));
+        if let Some((place, _)) = crash.filter(|(place, _)| !self.is_recovery_crash(*place)) {
             self.tell_of(125, place, "", (Topic::Crash, format!("{node} crashes and never restarts")));
         }
     }

@@ -47,7 +47,7 @@ impl Slice<'_> {
 
     /// Reports how many times each node was a candidate.
     fn candidacies(&mut self, since: usize) {
-        let origin = origin(since);
+        let origin = self.origin(since);
         let became = |role: Role| move |record: &Record| record.what == What::Became(role);
         let elected = self.records(since, usize::MAX).any(|(_, record)| became(Role::Leader)(record));
         let last = self.film.moments().len().saturating_sub(1);
@@ -95,7 +95,7 @@ impl Slice<'_> {
             .collect();
         let last = self.records(since, usize::MAX).rfind(|(_, record)| asks(record));
         let Some((place, _)) = last else { return false };
-        let (nth, origin) = (ordinal(steps.len() as u32), origin(since));
+        let (nth, origin) = (ordinal(steps.len() as u32), self.origin(since));
         let text = format!("{node} starts its {nth} pre-vote since {origin}; none led to an election");
         self.tell_of(150, place, "thesis §9.6", text);
         true
@@ -277,9 +277,13 @@ impl Slice<'_> {
             .take_while(|(_, earlier)| record.time - earlier.time <= film.patience());
         before.any(|(_, earlier)| heard(earlier)).then_some(Reason::Other)
     }
-}
 
-/// What happened at the position from which elections are counted. It is 0 if the run had no settle phase.
-fn origin(since: usize) -> &'static str {
-    if since == 0 { "the run began" } else { "the faults ended" }
+    /// What happened at the position from which elections are counted. It is 0 if the run had no settle phase.
+    fn origin(&self, since: usize) -> String {
+        match self.record(since) {
+            _ if since == 0 => "the run began".to_owned(),
+            record if record.what == What::Crashed => format!("{}'s crash", record.node),
+            _ => "the faults ended".to_owned(),
+        }
+    }
 }

@@ -109,7 +109,7 @@ fn a_story_names_who_broke_the_rule_and_nobody_else() {
 /// Requests for votes, candidates of one term, and leaders that are made to stand again: all of it is as it should be, and
 /// only the expectation cannot be met.
 #[test]
-fn of_a_cluster_that_gets_on_there_is_no_story() {
+fn unmet_expectation_of_a_correct_cluster_blames_no_step() {
     for timeline in [
         r#"{ "at": "10ms", "do": { "timeout": { "node": "n1" } } },
            { "at": "100ms", "do": { "delay": { "kind": "request_vote", "to": "n3", "takes": "20ms" } }, "standing": true }"#,
@@ -121,7 +121,9 @@ fn of_a_cluster_that_gets_on_there_is_no_story() {
                  "network": {{ "latency": "1ms" }}, "timeline": [{timeline}], "expect": [{{ "finally": "term > 1000" }}] }}"#
         ));
         let (verdict, story) = told(&scenario, None, 1);
-        assert_eq!((verdict.outcome(), story.lines), (Outcome::Unmet, Vec::new()));
+        assert_eq!(verdict.outcome(), Outcome::Unmet);
+        let told = text(&story).join("\n");
+        assert!(told.ends_with("was not true at any time in the run") && !told.contains(" breaks"), "{told}");
     }
 }
 

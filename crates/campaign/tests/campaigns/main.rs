@@ -16,5 +16,6 @@ mod replay;
 mod shrink;
 mod smallest;
 mod why;
+mod why_expectations;
 mod why_facts;
 mod why_features;

@@ -1,4 +1,4 @@
-//! `why`: explains the violation in a capsule, or in a run of a scenario.
+//! `why`: explains the failure in a capsule, or in a run of a scenario.
 
 use crate::args::choices::Format;
 use crate::args::{Common, Why};
@@ -12,7 +12,7 @@ use crate::output::{Output, spare_inputs};
 use std::slice;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::replay::replay as run_again;
-use whitewater_campaign::why::{Story, filmed};
+use whitewater_campaign::why::{Story, explain_alone};
 use whitewater_report::page::Page;
 use whitewater_report::replayed::Replayed;
 use whitewater_report::subject::Subject;
@@ -82,8 +82,10 @@ fn of_capsule(loaded: Loaded, program: &str, systems: &[Listed]) -> Result<Seen,
 /// Runs a scenario.
 fn of_scenario(why: &Why, selection: &Selection, program: &str, systems: &[Listed]) -> Result<Seen, Exit> {
     let batch = selection.batch(program, systems)?;
-    let (verdict, story) = filmed(&batch, selection.seed, &Settings::default())
-        .map_err(|refusal| selection.refuse(refusal, &batch, program))?;
+    let (plan, judges_sometimes) = (batch.plan(selection.seed), batch.scenario.judges_single_run());
+    let (verdict, story) =
+        explain_alone(batch.new_runner().as_mut(), plan, &Settings::default(), judges_sometimes)
+            .map_err(|refusal| selection.refuse(refusal, &batch, program))?;
     let subject = single_run::subject(&selection.loaded, selection.seed, why.which.changes.asked(program));
     Ok(Seen { subject, exit: exit_of(&verdict), verdict, story, first: Page::new() })
 }

@@ -1,6 +1,6 @@
 //! `why` from outside: of a capsule, of one that is another run, and of a scenario.
 
-use crate::common::{SCENARIOS, folder, stderr, stdout, text, whitewater};
+use crate::common::{SCENARIOS, folder, folder_with, stderr, stdout, text, whitewater};
 use crate::replay::made;
 use serde_json::Value;
 use whitewater_sim::run::Settings;
@@ -97,4 +97,23 @@ fn a_kind_of_failure_is_told_with_what_it_needs_and_so_is_its_capsule() {
     let told: Value = serde_json::from_str(&json).expect("it is JSON");
     let needs = told["needs"].as_array().expect("it was tried");
     assert!(needs.len() == 1 && why.contains(&format!("needs: {}\n", needs[0].as_str().unwrap())), "{json}");
+}
+
+#[test]
+fn missed_bound_fails_in_why_and_the_debugger_as_in_run() {
+    let scenario = r#"{ "version": 1, "name": "outage", "about": "Both followers are down for a while.", "nodes": 3,
+        "run_for": "2s", "clients": [{ "count": 1, "every": "50ms" }], "measure": ["unavailability"],
+        "timeline": [{ "at": "1s", "do": { "crash": { "node": ["n2", "n3"] } }, "for": "500ms" }],
+        "expect": [{ "measured": { "what": "unavailability", "percent": 100, "at_most": "200ms" } }] }"#;
+    let file = folder_with("why-bound", &[("outage.json", scenario)]).join("outage.json");
+    assert_eq!(whitewater(&["run", text(&file), "--seed", "1"]).status.code(), Some(3));
+    for command in [&["why"][..], &["replay", "--exec", "why"]] {
+        let output = whitewater(&[command, &[text(&file), "--seed", "1"]].concat());
+        let said = stdout(&output);
+        assert_eq!(output.status.code(), Some(3), "{said}");
+        assert!(
+            said.contains("expected unavailability p100") && said.contains("no client receives"),
+            "{said}"
+        );
+    }
 }

@@ -164,6 +164,8 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
             format!(", {} after index {prev_log_index}", entry_count(entries))
         }
         Payload::AppendEntriesReply { success: Some(false), .. } => ", rejected".to_owned(),
+        // The trace cannot tell index 0 from an index that the system omits.
+        Payload::AppendEntriesReply { match_index: 0, .. } => ", accepted".to_owned(),
         Payload::AppendEntriesReply { match_index, .. } => format!(", matchIndex {match_index}"),
         Payload::InstallSnapshot { last_index, piece: 0 } => format!(", last index {last_index}"),
         Payload::InstallSnapshot { last_index, piece } => {

@@ -222,7 +222,9 @@ fn content(brief: &MessageInfo) -> (u64, u64) {
 /// The details of a message for the trace. `a` is the acknowledged index, or the index before the entries. `b` tells
 /// whether a reply is positive; for other messages it is the number of entries.
 pub(crate) fn message_detail(peer: NodeId, cause: u32, brief: &MessageInfo) -> Detail {
-    let a = brief.acknowledged.unwrap_or(brief.prev_log_index);
+    // Readers take the index of a positive reply for the acknowledged one.
+    let is_ack = brief.kind == Kind::AppendEntriesReply && brief.granted == Some(true);
+    let a = brief.acknowledged.unwrap_or(if is_ack { 0 } else { brief.prev_log_index });
     let is_reply = matches!(brief.kind, Kind::RequestVoteReply | Kind::AppendEntriesReply);
     let otherwise = if is_reply { UNTOLD } else { u64::from(brief.entries) };
     let b = brief.granted.map_or(otherwise, u64::from);

@@ -1,6 +1,6 @@
 """Checks that `why` blames the step in which a program misbehaved. The program logs those steps.
 
-    python3 test_explanations.py PATH_OF_WHITEWATER
+    python3 test_explanations.py PATH_OF_WHITEWATER [CASE...]
 """
 
 from __future__ import annotations
@@ -10,11 +10,12 @@ import shlex
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 from raft import Raft
-from whitewater import Entry, Members, play
+from whitewater import Entry, Members, Snapshot, play
 
 MARK = "misbehaves"
 
@@ -176,6 +177,80 @@ class Reconfigurable(Raft):
             self.stand_for_election()
 
 
+class Plain(Raft):
+    """Has bugs in applying and storing entries, and can omit optional message fields."""
+
+    skips_sync = False
+
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        if kind == "append_entries_reply" and sys.argv[2] == "plain-early-ack":
+            super().send(to, kind, granted=fields["granted"], hidden=fields)
+        elif kind == "request_vote_reply" and sys.argv[2] == "plain-commits-alone":
+            super().send(to, kind, hidden=fields)
+        else:
+            super().send(to, kind, **fields)
+
+    def timer(self, timer: str | int) -> None:
+        if not (timer == "election" and self.now > 600_000_000 and bug("plain-failover")):
+            super().timer(timer)
+
+    def reject(self, sender: int, try_from: int) -> None:
+        """Sends each rejection three times, so that a single mismatch shows as several."""
+        for _ in range(3):
+            super().reject(sender, try_from)
+
+    def sync(self) -> None:
+        if not (self.skips_sync and self.last_index() > 1 and bug("plain-early-ack")):
+            super().sync()
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        self.skips_sync = kind == "append_entries"
+        super().message(sender, kind, term, fields.get("hidden", fields))
+        self.skips_sync = False
+
+    def replace_from(self, index: int, entries: list[Entry]) -> None:
+        if self.id == 3 and any(entry.command for entry in entries) and bug("plain-witness"):
+            entries = [Entry(entry.term) for entry in entries]
+        super().replace_from(index, entries)
+
+    def commit(self, index: int) -> None:
+        if self.id == 3 and self.commit_index == 1 < index and (bug("plain-skips-entry") or bug("plain-skips-entry-at-the-end")):
+            self.commit_index = self.last_applied = 2
+        elif self.id == 3 and self.commit_index == 2 < index and bug("plain-applies-again"):
+            self.last_applied = 1
+        elif self.id == 3 and self.commit_index > 0 and sys.argv[2] == "plain-backlog":
+            self.commit_index = max(self.commit_index, index)
+            self.set_timer(0, self.heartbeat)
+            for _ in range(900):
+                self.write(term=self.term, vote=self.vote)
+                self.sync()
+            return
+        super().commit(index)
+
+    def apply(self, first: int, commands: Iterable[str | None]) -> None:
+        super().apply(first, commands)
+        if sys.argv[2] == "plain-named-values":
+            self.write(values={"index": str(first)})
+            self.write(values={"state": self.capture()})
+
+    def started(self) -> None:
+        super().started()
+        if "index" in self.stored_values and sys.argv[2] == "plain-named-values":
+            index = int(self.stored_values["index"])
+            self.restore(Snapshot(index, self.term_at(index), self.stored_values["state"]))
+            self.commit_index = self.last_applied = index
+
+    def send_to_all(self) -> None:
+        if self.last_index() > 1 and bug("plain-replies-early"):
+            self.commit(self.last_index())
+        super().send_to_all()
+
+    def count_copies(self) -> None:
+        if self.last_index() > 1 and bug("plain-commits-alone"):
+            self.commit(self.last_index())
+        super().count_copies()
+
+
 def at(millis: int, action: str, **fields: object) -> dict[str, object]:
     return {"at": f"{millis}ms", "do": {action: fields}}
 
@@ -185,6 +260,7 @@ READ = [at(85, "request", node="n3", client=2, what={"get": 0})]
 TRANSFER = [at(77, "transfer", to="n2")]
 SLOW_ACKS = [{**at(78, "delay", kind="append_entries_reply", takes="9ms"), "for": "20ms"}]
 LAGGING = [{**at(1, "isolate", node="n3"), "for": "100ms"}]
+LATER_WRITE = [at(130, "request", node="n1", client=2, what={"put": 1})]
 CASES = {
     "old-read-index": TRANSFER + SLOW_ACKS + READ,
     "follower-does-not-wait": READ,
@@ -202,6 +278,12 @@ CASES = {
     "snapshot-rejected": LAGGING,
     "snapshot-assumed-delivered": LAGGING,
     "pre-vote-not-sent": [],
+    "plain-skips-entry": LATER_WRITE,
+    "plain-skips-entry-at-the-end": [],
+    "plain-applies-again": LATER_WRITE,
+    "plain-early-ack": [],
+    "plain-commits-alone": [],
+    "plain-replies-early": [],
 }
 LEARNER = [at(40, "add", node="n4", learner=True)]
 NO_QUORUM = [*LEARNER, {**at(80, "cut_quorum", node="n1"), "for": "500ms"}]
@@ -226,6 +308,18 @@ WORDING = {
         "removes transfer target n3",
         "is not a voter",
     ),
+    "plain-failover": (
+        [at(1, "crash", node="n3"), at(200, "crash", node="n1"), at(210, "restart", node="n1"), at(220, "timeout", node="n1")],
+        "is crashed by the recovery check while leader",
+        "rejects",
+    ),
+    "plain-witness": ([], "n3 stores entry 2 (term 1, no-op)", "breaks"),
+    "plain-backlog": ([], "events queued behind it", "breaks"),
+    "plain-named-values": (
+        [{**at(130, "crash", node=["n1", "n2", "n3"]), "for": "1ms"}],
+        "kept: value `index`; lost: value `state`",
+        "term 0",
+    ),
 }
 
 
@@ -237,7 +331,7 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
         "version": 1,
         "name": name,
         "about": "Triggers one bug.",
-        "nodes": 4 if "members" in options else 3,
+        "nodes": 4 if "members" in options else 1 if name == "plain-replies-early" else 3,
         "seed": 1,
         "run_for": "600ms" if name in WORDING else "200ms",
         "network": {"latency": "1ms"},
@@ -254,7 +348,8 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
 
     if name in WORDING:
         _, required, forbidden = WORDING[name]
-        text = "\n".join(line["text"] for line in json.loads(run("why", "--format", "json"))["why"])
+        lines = json.loads(run("why", "--format", "json"))["why"]
+        text = "\n".join(line["text"] + " breaks" * line["broken"] for line in lines)
         if required in text and forbidden not in text:
             return True
         print(f"{name} must say `{required}` and not `{forbidden}`:\n{text}")
@@ -270,12 +365,12 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
 
 def main() -> None:
     if sys.argv[1] == "--bug":
-        node = Reconfigurable if sys.argv[2].startswith("members") else Extended
+        node = {"members": Reconfigurable, "plain": Plain}.get(sys.argv[2].split("-")[0], Extended)
         options = ["read_index", "snapshot_every", "members", "lease_reads"]
         play(node, options=options, leases="lease" in sys.argv[2])
         return
     with tempfile.TemporaryDirectory() as folder:
-        names = [*CASES, *WORDING]
+        names = sys.argv[2:] or [*CASES, *WORDING]
         wrong = [name for name in names if not is_explained(Path(sys.argv[1]).resolve(), name, Path(folder))]
     assert not wrong, wrong
 

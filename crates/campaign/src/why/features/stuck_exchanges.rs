@@ -33,7 +33,8 @@ impl Slice<'_> {
         for rule in rules {
             for node in self.all() {
                 let works =
-                    self.film.plight(node).is_some_and(|it| !it.paused && it.disk == DiskState::Works);
+                    self.film.plight(node).is_some_and(|it| !it.paused && it.disk == DiskState::Works)
+                        && self.backlogged_since(node, last).is_none();
                 if works && self.film.frame(node, last).up && !self.has_blame() {
                     rule(self, node, since);
                 }

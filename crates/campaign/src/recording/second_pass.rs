@@ -1,0 +1,76 @@
+//! Decides whether a failing run must be recorded again in more detail.
+//!
+//! Message contents, log lines and the values of conditions are too costly to record in every run, and few
+//! explanations need them. Runs are deterministic, so a second recording shows the same run.
+
+use crate::recording::Film;
+use crate::recording::recorder::Detail;
+use crate::recording::tape::receives;
+use std::collections::BTreeSet;
+use whitewater_check::types::{Command, Entry, Index};
+use whitewater_sim::decoded::TraceEvent;
+use whitewater_sim::plan::{Expect, Plan, Quantifier};
+use whitewater_sim::predicate::Condition;
+use whitewater_sim::verdict::Verdict;
+
+/// What the explanation of this run needs, in addition to `recorded`.
+pub(super) fn needed(recorded: &Detail, plan: &Plan, verdict: &Verdict, film: &Film) -> Detail {
+    let has_failure = verdict.failures().next().is_some();
+    Detail {
+        log: recorded.log || has_failure && may_lose_named_values(film),
+        contents: recorded.contents || has_failure && has_altered_entry(film),
+        conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
+    }
+}
+
+/// The key of an expectation on a condition, as in `Measured::what`.
+pub(super) fn condition_key(quantifier: Quantifier, condition: &Condition) -> String {
+    format!("{} {condition}", quantifier.name())
+}
+
+/// The `finally` and `never` expectations that the run missed.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other expectations have no condition that was true")]
+fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
+    let basic = plan.expect.iter().filter_map(|expect| match expect {
+        Expect::Finally(predicate) => Some((Quantifier::Finally, predicate.clone().into())),
+        Expect::Never(predicate) => Some((Quantifier::Never, predicate.clone().into())),
+        _ => None,
+    });
+    let is_unmet = |(quantifier, condition): &(Quantifier, Condition)| {
+        let key = condition_key(*quantifier, condition);
+        *quantifier != Quantifier::Sometimes && verdict.unmet().any(|unmet| unmet.what == key)
+    };
+    basic.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
+}
+
+/// Returns true if a crash lost a write, and some write held only metadata. Its names are in the log lines.
+fn may_lose_named_values(film: &Film) -> bool {
+    let events = || film.tape().records().iter().map(|record| record.event());
+    events().any(|event| matches!(event, TraceEvent::Crashed { lost: 1.., .. }))
+        && events().any(|event| matches!(event, TraceEvent::Wrote { term: 0, from: None, .. }))
+}
+
+/// Returns true if an AppendEntries put an entry into a log that no node had obtained in another way. Only the
+/// contents of the message show whether the sender or the receiver altered it.
+fn has_altered_entry(film: &Film) -> bool {
+    let key = |(index, entry): (Index, &Entry)| (index, entry.term, entry.command.map(Command::word));
+    let (mut received, mut original) = (BTreeSet::new(), BTreeSet::new());
+    for node in film.node_ids() {
+        for change in &film.reel(node).memory.changes {
+            let event = film.event(node, change.moment);
+            let is_received = event.is_some_and(|(_, event)| receives(event, "AppendEntries"));
+            // A restart or a snapshot only passes on entries that a log had before.
+            let is_copy = event.is_some_and(|(_, event)| {
+                receives(event, "InstallSnapshot")
+                    || event.time > 0 && matches!(event.event(), TraceEvent::Started { .. })
+            });
+            let entries = (change.from..).zip(&change.entries).map(key);
+            if is_received {
+                received.extend(entries);
+            } else if !is_copy {
+                original.extend(entries);
+            }
+        }
+    }
+    !received.is_subset(&original)
+}

@@ -1,0 +1,77 @@
+//! Explanations of unmet expectations, and of what the recovery check did.
+
+use crate::why::{assert_consistent, made_up, text};
+use whitewater_campaign::why::explain_alone;
+use whitewater_sim::run::Settings;
+use whitewater_sim::verdict::Outcome;
+use whitewater_systems::SYSTEMS;
+
+const ELECT: &str = r#"{ "at": "10ms", "do": { "timeout": { "node": "n1" } } }"#;
+const LEADER_DOWN: &str = r#"{ "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+    { "at": "300ms", "do": { "crash": { "node": "n1" } }, "for": "600ms" }"#;
+const QUORUM_DOWN: &str = r#"{ "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+    { "at": "300ms", "do": { "crash": { "node": ["n2", "n3"] } }, "for": "400ms" }"#;
+const LATE_START: &str = r#"{ "at": "0s", "do": { "isolate": { "node": ["n1", "n2"] } }, "for": "500ms" }"#;
+
+/// Explains one seed on a system. `None` if it meets the expectation.
+fn explain(system: &str, timeline: &str, expect: &str, seed: u64) -> Option<String> {
+    let scenario = made_up(&format!(
+        r#"{{ "version": 1, "name": "unmet", "about": "Misses an expectation.", "nodes": 3, "run_for": "1s",
+             "system": "{system}", "network": {{ "latency": "1ms" }}, "clients": [{{ "count": 1, "every": "50ms" }}],
+             "measure": ["unavailability", "commit_latency", "election_time", "failover_time"],
+             "timeline": [{timeline}], "expect": [{expect}] }}"#
+    ));
+    let listed = SYSTEMS.iter().find(|listed| listed.name == system).expect("it is listed");
+    let (verdict, story) =
+        explain_alone((listed.runner)().as_mut(), scenario.plan(seed), &Settings::default(), true)
+            .expect("it runs");
+    assert_consistent(expect, &verdict, &story);
+    (verdict.outcome() == Outcome::Unmet).then(|| text(&story).join("\n"))
+}
+
+fn bound(measure: &str) -> String {
+    format!(r#"{{ "measured": {{ "what": "{measure}", "percent": 100, "at_most": "1ms" }} }}"#)
+}
+
+#[test]
+fn each_kind_of_unmet_expectation_is_explained_without_blame() {
+    let table: [(&str, String, &[&str]); 9] = [
+        (
+            QUORUM_DOWN,
+            bound("unavailability"),
+            &["n2 crashes", "no client receives a reply for", "n1 is leader"],
+        ),
+        (QUORUM_DOWN, bound("commit_latency"), &["n3 crashes", "the slowest request"]),
+        (
+            QUORUM_DOWN,
+            r#"{ "committed_at_least": 100 }"#.into(),
+            &["n2 crashes", "no client receives a reply"],
+        ),
+        (LEADER_DOWN, bound("failover_time"), &["n1 crashes", "the longest wait for a new leader"]),
+        (LATE_START, bound("election_time"), &["a partition isolates", "the longest wait for a new leader"]),
+        (LATE_START, r#"{ "leader_within": "400ms" }"#.into(), &["a partition isolates", "becomes leader"]),
+        (LEADER_DOWN, r#"{ "never": "term > 1" }"#.into(), &["n1 crashes", "`term > 1` becomes true"]),
+        (ELECT, r#"{ "finally": "term > 99" }"#.into(), &["`term > 99` was not true at any time"]),
+        (ELECT, r#"{ "sometimes": "term > 99" }"#.into(), &["n1 becomes leader of term 1"]),
+    ];
+    for system in ["whitewater", "noraft"] {
+        for (timeline, expect, required) in &table {
+            let text =
+                explain(system, timeline, expect, 1).unwrap_or_else(|| panic!("{system} meets {expect}"));
+            let is_complete = required.iter().all(|part| text.contains(part));
+            assert!(is_complete && !text.contains(" breaks"), "{system}, {expect}:\n{text}");
+        }
+    }
+}
+
+#[test]
+fn finally_names_the_crash_by_the_recovery_check() {
+    let unmet = (1..=8)
+        .filter_map(|seed| explain("whitewater", ELECT, r#"{ "finally": "n1.role == leader" }"#, seed));
+    let texts: Vec<String> = unmet.collect();
+    assert!(!texts.is_empty());
+    for text in texts {
+        assert!(text.contains("n1 is crashed by the recovery check while leader"), "{text}");
+        assert!(text.contains("becomes false; it was true when fault injection ended"), "{text}");
+    }
+}
