@@ -29,6 +29,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use whitewater_check::finding::Findings;
+use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
@@ -76,6 +77,10 @@ pub struct Film {
     pub(crate) keeps_writes: bool,
     /// Whether the writes that survive a crash are always the oldest ones.
     pub(crate) keeps_write_order: bool,
+    /// The nodes that have the option `recover_wiped`, as a bit set.
+    pub(crate) recovers_wiped: u64,
+    /// The quorum sizes that the system declares.
+    pub(crate) quorum_sizes: QuorumSizes,
     /// For each node.
     plights: Vec<Plight>,
     findings: Findings,
@@ -85,6 +90,8 @@ pub struct Film {
     log: NodeLog,
     /// For each node, the number of events in its inbox, each with the first moment at which it is valid.
     queue_lengths: Vec<Vec<(Moment, usize)>>,
+    /// For each node, what its clock showed in each step that it began as leader.
+    leader_clocks: Vec<Vec<(u32, Nanos)>>,
     /// The conditions of unmet expectations.
     conditions: Vec<ConditionHistory>,
 }
@@ -158,12 +165,18 @@ fn record_once(
     let election_timeout_max = plan.timing.election_timeout_max;
     let keeps_writes = plan.disk.crash_leaves == CrashLeaves::All;
     let keeps_write_order = plan.disk.crash_leaves != CrashLeaves::Any;
+    let has_option =
+        |node: &NodeId| plan.system.of_node(*node).options.get("recover_wiped").is_some_and(|on| *on != 0);
+    let recovers_wiped = (0..plan.nodes).map(NodeId).filter(has_option).fold(0, |set, node| set | node.bit());
     let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail)));
     let camera = Camera { recorder: Rc::clone(&recorder), last, detail };
     let settings = Settings { keep: Keep::All, ..*settings };
     let verdict = runner.watched(plan, &settings, Box::new(camera))?;
     let film = recorder.take().developed(verdict.trace.clone());
-    Ok((verdict, Film { patience, election_timeout_max, keeps_writes, keeps_write_order, ..film }))
+    Ok((
+        verdict,
+        Film { patience, election_timeout_max, keeps_writes, keeps_write_order, recovers_wiped, ..film },
+    ))
 }
 
 impl Film {
@@ -238,13 +251,19 @@ impl Film {
         self.matches[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
     }
 
+    /// What a node's clock showed in one of its steps. `None` unless it began that step as leader.
+    pub(crate) fn leader_clock(&self, node: NodeId, step: u32) -> Option<Nanos> {
+        let clock = &self.leader_clocks[node.slot()];
+        clock.binary_search_by_key(&step, |(step, _)| *step).ok().map(|row| clock[row].1)
+    }
+
     /// The changes in the number of events that wait for a node, up to a moment.
     pub(crate) fn queue_lengths(&self, node: NodeId, until: Moment) -> &[(Moment, usize)] {
         let lengths = &self.queue_lengths[node.slot()];
         &lengths[..lengths.partition_point(|(moment, _)| *moment <= until)]
     }
 
-    /// The history of the unmet `finally` or `never` with this key.
+    /// The history of the condition of the unmet expectation with this key.
     pub(crate) fn condition(&self, key: &str) -> Option<&ConditionHistory> {
         self.conditions.iter().find(|it| second_pass::condition_key(it.quantifier, &it.condition) == key)
     }

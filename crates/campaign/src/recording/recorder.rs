@@ -13,8 +13,9 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use whitewater_check::finding::Findings;
+use whitewater_check::membership::QuorumSizes;
 use whitewater_check::observe::{Observation, Role};
-use whitewater_check::types::{At, Entry, Index, NodeId};
+use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
 use whitewater_sim::contents::Content;
 use whitewater_sim::plan::Quantifier;
 use whitewater_sim::predicate::Condition;
@@ -66,6 +67,7 @@ impl Spectator for Camera {
         let mut recorder = self.recorder.borrow_mut();
         recorder.findings = scene.findings().cloned().unwrap_or_default();
         recorder.mistakes = scene.mistakes().to_vec();
+        recorder.quorum_sizes = scene.quorum_sizes();
         recorder.leases = scene.leases();
         recorder.contents = scene.contents().to_vec();
         recorder.log = scene.log().cloned().unwrap_or_default();
@@ -96,6 +98,7 @@ pub(super) struct Recorder {
     findings: Findings,
     mistakes: Vec<At>,
     leases: Leases,
+    quorum_sizes: QuorumSizes,
     contents: Vec<Content>,
     log: NodeLog,
     conditions: Vec<ConditionHistory>,
@@ -107,6 +110,7 @@ struct Seen {
     reel: Reel,
     timers: Vec<(Moment, Timers)>,
     queue_lengths: Vec<(Moment, usize)>,
+    leader_clock: Vec<(u32, Nanos)>,
     matches: BTreeMap<NodeId, (Moment, Index)>,
     frame: Frame,
     step: u32,
@@ -162,11 +166,13 @@ impl Recorder {
             findings,
             mistakes,
             leases,
+            quorum_sizes,
             contents,
             log,
             conditions,
         } = self;
         let queue_lengths = nodes.iter_mut().map(|seen| std::mem::take(&mut seen.queue_lengths)).collect();
+        let leader_clocks = nodes.iter_mut().map(|seen| std::mem::take(&mut seen.leader_clock)).collect();
         let matches = nodes.iter().map(|seen| seen.matches.clone()).collect();
         let (reels, timers) = nodes.into_iter().map(|seen| (seen.reel, seen.timers)).unzip();
         let tape = Tape::new(records);
@@ -188,13 +194,16 @@ impl Recorder {
             election_timeout_max: 0,
             keeps_writes: false,
             keeps_write_order: true,
+            recovers_wiped: 0,
             plights,
             findings,
             mistakes,
             leases,
+            quorum_sizes,
             contents,
             log,
             queue_lengths,
+            leader_clocks,
             conditions,
         }
     }
@@ -208,6 +217,9 @@ impl Seen {
         let ends = self.frame.up && (anew || !server.up);
         let over = !server.blocked && server.up;
         let ended = over && (server.step != self.step || !self.over);
+        if server.step != self.step && self.frame.role == Role::Leader {
+            self.leader_clock.push((server.step, server.clock));
+        }
         (self.step, self.over) = (server.step, over);
         let timers = Timers { election: server.election, interval: server.interval };
         if self.timers.last().is_none_or(|(_, last)| *last != timers) {

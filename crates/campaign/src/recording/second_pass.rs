@@ -28,7 +28,7 @@ pub(super) fn condition_key(quantifier: Quantifier, condition: &Condition) -> St
     format!("{} {condition}", quantifier.name())
 }
 
-/// The `finally` and `never` expectations that the run missed.
+/// The expectations on conditions that the run missed. A missed `sometimes` has no history to record.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other expectations have no condition that was true")]
 fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
     let basic = plan.expect.iter().filter_map(|expect| match expect {

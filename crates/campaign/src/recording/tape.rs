@@ -154,19 +154,19 @@ pub fn arrived(what: What) -> Option<Kind> {
     if let What::Received(kind) = what { Some(kind) } else { None }
 }
 
-/// Returns true if the record is the sending of a message with this name, whatever became of it.
+/// Returns true if the record is the sending of a message with this standard name, whatever became of it.
 pub(crate) fn sends(record: &Record, name: &str) -> bool {
-    left(record.what).is_some_and(|(kind, _)| kind.name() == name)
+    left(record.what).is_some_and(|(kind, _)| kind.standard_name() == name)
 }
 
-/// Returns true if the record is the arrival of a message with this name.
+/// Returns true if the record is the arrival of a message with this standard name.
 pub(crate) fn receives(record: &Record, name: &str) -> bool {
-    arrived(record.what).is_some_and(|kind| kind.name() == name)
+    arrived(record.what).is_some_and(|kind| kind.standard_name() == name)
 }
 
 /// Returns true for a positive reply. The trace stores the result of a PreVoteReply as its count.
 pub(crate) fn is_granted(record: &Record) -> bool {
-    let is_pre_vote = record.what.message().is_some_and(|kind| kind.name() == "PreVoteReply");
+    let is_pre_vote = record.what.message().is_some_and(|kind| kind.standard_name() == "PreVoteReply");
     record.granted() == Some(true)
         || is_pre_vote && matches!(record.event().payload(), Some(Payload::Other { count: 1, .. }))
 }

@@ -44,7 +44,9 @@ impl Slice<'_> {
             let same = record.event().request() == said.event().request();
             record.node == node && record.what == What::Applied && same && record.event().log_index() <= index
         });
-        if frame.up && !applied && frame.commit_index < index {
+        // The commit index is known only at the end of a step.
+        let has_ended = self.film.moments()[moment].ended == Some((said.step, node));
+        if has_ended && frame.up && !applied && frame.commit_index < index {
             let text = format!(
                 "{node} replies to {command}{what} before entry {index} is committed (commitIndex {})",
                 frame.commit_index

@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::reel::Frame;
 use crate::why::format::{commas, entry, members, message, occasion, place as in_place};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
@@ -13,9 +14,9 @@ use whitewater_sim::trace::{Record, What};
 
 /// An acknowledgement that a leader has received.
 #[derive(Clone, Copy, Debug)]
-struct Acknowledged {
-    by: NodeId,
-    index: Index,
+pub(super) struct Acknowledged {
+    pub(super) by: NodeId,
+    pub(super) index: Index,
     /// The position in the trace of its arrival.
     arrived: usize,
 }
@@ -80,12 +81,12 @@ impl Slice<'_> {
         let what = entry(index, held);
         let members = self.committed_in(node, index, moment, copies);
         let noun = if enough.iter().any(|one| self.lacks(*one, index, held)) { "acks" } else { "replicas" };
-        let tally = self.tally(noun, (node, moment), members, copies);
-        self.counted_in(node, moment, members, copies);
+        let tally = self.tally(Quorum::Commit, noun, (node, moment), members, copies);
+        self.counted_in(Quorum::Commit, node, moment, members, copies);
         let is_count_known = self.tells_acknowledgements() || !self.has_heard(node, moment);
         if !is_count_known {
             self.tell_of(90, place, "§5.3", (Topic::Commit, format!("{node} commits {what}")));
-        } else if !members.has_quorum(copies) {
+        } else if !self.is_quorum(Quorum::Commit, members, copies) {
             self.stale_ack(node, index, copies, moment);
             self.short_acks(node, index, &acknowledged, place);
             let rest = self.trigger(node, moment);
@@ -171,8 +172,13 @@ impl Slice<'_> {
 
     /// The highest index that each peer had acknowledged to the leader of this term.
     fn acknowledged(&self, node: NodeId, term: Term, moment: Moment) -> Vec<Acknowledged> {
+        self.acknowledged_before(node, term, self.film.noted(moment))
+    }
+
+    /// Like `acknowledged`, up to a position of the trace.
+    pub(super) fn acknowledged_before(&self, node: NodeId, term: Term, until: usize) -> Vec<Acknowledged> {
         let mut highest: Vec<Acknowledged> = Vec::new();
-        for (place, record) in self.records(0, self.film.noted(moment)) {
+        for (place, record) in self.records(0, until) {
             let reply =
                 record.what == What::Received(Kind::AppendEntriesReply) && record.granted() == Some(true);
             // A peer cannot hold more of the leader's log than the log contains.
@@ -201,12 +207,12 @@ impl Slice<'_> {
     /// Returns true if the system reports which AppendEntries replies accept, and up to which index. Otherwise the
     /// copies that a leader counted are unknown.
     pub(super) fn tells_acknowledgements(&self) -> bool {
-        self.film.nodes() == 1 || self.reported().acks
+        self.film.nodes() == 1 || self.reports_acks()
     }
 
     /// Returns true if a node had received a message by this moment that may have been an acknowledgement.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only messages can be acknowledgements")]
-    fn has_heard(&self, node: NodeId, moment: Moment) -> bool {
+    pub(super) fn has_heard(&self, node: NodeId, moment: Moment) -> bool {
         let may_be = |record: &Record| match record.what {
             What::Received(Kind::AppendEntriesReply | Kind::Other) => true,
             What::Received(Kind::Named(_)) => Administered::of(record).is_none(),
@@ -217,7 +223,7 @@ impl Slice<'_> {
 
     /// A node that acknowledges an entry must hold the entry and everything before it, on its disk (figure 2). Reports
     /// a node that does not.
-    fn backed(&mut self, leader: NodeId, index: Index, ours: &[Entry], one: Acknowledged) {
+    pub(super) fn backed(&mut self, leader: NodeId, index: Index, ours: &[Entry], one: Acknowledged) {
         let film = self.film;
         let Some(sent) = film.tape().sender(one.arrived) else { return };
         let Some((by, moment)) = self.sent_at(one.arrived) else { return };
@@ -319,7 +325,7 @@ impl Slice<'_> {
 
     /// Returns a moment at which the disk of a node was in the same state as at this position of the trace. If a sync
     /// ended between two moments, all writes between them count as durable, which never blames a correct node.
-    fn landed(&self, node: NodeId, place: usize) -> Moment {
+    pub(super) fn landed(&self, node: NodeId, place: usize) -> Moment {
         let (before, after) = (self.film.before(place), self.film.after(place));
         let mut between = self.records(self.film.noted(before), place);
         let synced = between.any(|(_, record)| record.node == node && record.what == What::Synced);
@@ -337,14 +343,15 @@ impl Slice<'_> {
         copies: u64,
     ) {
         let members = self.committed_in(node, index, moment, copies);
-        let needed = members.has_quorum(copies) && !members.has_quorum(copies & !node.bit());
+        let needed = self.is_quorum(Quorum::Commit, members, copies)
+            && !self.is_quorum(Quorum::Commit, members, copies & !node.bit());
         if needed && self.needs_fsync() && self.film.stored(node, index, moment) != Some(held) {
             let text = (
                 Topic::Commit,
                 format!(
                     "{node} commits {} before its own copy is durable, {}",
                     entry(index, held),
-                    self.tally("replicas", (node, moment), members, copies & !node.bit())
+                    self.tally(Quorum::Commit, "replicas", (node, moment), members, copies & !node.bit())
                 ),
             );
             self.write_during_fsync(place, index);

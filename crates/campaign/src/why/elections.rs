@@ -1,9 +1,10 @@
-//! Explains how a node became leader (§5.2): which nodes voted for it, whether they were a majority, and whether each
+//! Explains how a node became leader (§5.2): which nodes voted for it, whether they were a quorum, and whether each
 //! of them could vote for it (§5.4.1). A node votes once in a term, even if it restarts.
 
 use crate::recording::Moment;
 use crate::recording::tape::left;
 use crate::why::format::{end, entry as describe, list, members, occasion, whom};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
@@ -34,11 +35,11 @@ impl Slice<'_> {
         let voters = ballot.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
         let told = self.tells_votes(moment) && !ballot.has_unreported;
         let without = self.without(node, moment);
-        let members = self.decided_in(node, moment, voters);
-        let tally = self.tally("votes", (node, moment), members, voters);
-        self.counted_in(node, moment, members, voters);
+        let members = self.decided_in(Quorum::Election, node, moment, voters);
+        let tally = self.tally(Quorum::Election, "votes", (node, moment), members, voters);
+        self.counted_in(Quorum::Election, node, moment, members, voters);
         self.candidacy(node, term);
-        if (told || self.at_once(node, term, moment)) && !members.has_quorum(voters) {
+        if (told || self.at_once(node, term, moment)) && !self.is_quorum(Quorum::Election, members, voters) {
             let odd = if ballot.odd.is_empty() {
                 String::new()
             } else {

@@ -15,7 +15,7 @@ const WEIGHT: u8 = 40;
 const MAX_WRITES: u32 = 4;
 
 /// The rate of a correct clock, in parts per million.
-pub(super) const NOMINAL_RATE: u32 = 1_000_000;
+const NOMINAL_RATE: u32 = 1_000_000;
 
 impl Slice<'_> {
     /// Adds the faults of each node that has one of these lines, which are in time order.

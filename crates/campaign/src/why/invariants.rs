@@ -2,12 +2,14 @@
 
 use crate::recording::tape::arrived;
 use crate::why::format::{end, millis, nodes, occasion, role, shortfall};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::membership::Membership;
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Changed, Evidence, Statement};
 use whitewater_check::types::{At, Index};
+use whitewater_sim::decoded::TraceEvent;
 
 impl Slice<'_> {
     /// Explains a violated invariant, unless its step is already blamed. One that is not the `main` failure is
@@ -147,7 +149,9 @@ impl Slice<'_> {
                 self.all().for_each(|peer| self.down(peer, self.film.end_of(at.step, node)));
                 let heard = match senders {
                     0 => "no other node".to_owned(),
-                    some if members.has_quorum(some | node.bit()) => "no quorum of its followers".to_owned(),
+                    some if self.is_quorum(Quorum::Read, members, some | node.bit()) => {
+                        "no quorum of its followers".to_owned()
+                    }
                     some => format!(
                         "only {} (with {node}, {})",
                         nodes(some),
@@ -181,6 +185,7 @@ impl Slice<'_> {
     }
 
     /// A node changed the configuration too early, or used the wrong one.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only these events involve a snapshot")]
     fn membership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
         use Statement::{ChangedMembers, HadCommittedOnly, HadNothingOfItsTerm, KnewMembers};
         use Statement::{Leads, ReturnsToMembers, Stood, UsesMembers};
@@ -233,10 +238,19 @@ impl Slice<'_> {
             (_, ReturnsToMembers { members, from, index }) => {
                 self.ask(Claim::Holds(node, index, moment));
                 let frame = self.film.frame(node, moment);
+                let snapshot =
+                    self.film.tape().of_step(at.step).find_map(|(_, record)| match record.event() {
+                        TraceEvent::Restored { last_index, .. } => Some(("restoring", last_index)),
+                        TraceEvent::WroteSnapshot { last_index, .. } => Some(("writing", last_index)),
+                        _ => None,
+                    });
+                let after =
+                    snapshot.map(|(verb, index)| format!(" after {verb} a snapshot at index {index}"));
+                let after = after.unwrap_or_default();
                 (
                     Topic::Other,
                     format!(
-                        "{node} reverts to {members} as {} in term {}, ignoring entry {index} in its \
+                        "{node} reverts to {members} as {} in term {}{after}, ignoring entry {index} in its \
                  log ({from}; commitIndex {})",
                         role(frame.role),
                         frame.term,

@@ -10,7 +10,7 @@
 //! | claim | file |
 //! |---|---|
 //! | a node led a term, a node voted | `elections` |
-//! | a node considered an index committed | `committed` |
+//! | a node considered an index committed | `committed`, `durability` |
 //! | a log holds an entry, or no longer holds it | `entry_origin`, `lost` |
 //! | a node handled an AppendEntries | `received` |
 //! | a node applied an entry, a client was answered | `applied`, `clients`, `reads` |
@@ -18,42 +18,39 @@
 //! | a configuration, transfer, pre-vote or lease mattered | `features` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
-//! | the cluster makes no progress | `stalled`, `unelected`, `removed`, `backlog`, `settle` |
-//! | an expectation was not met | `expectations` |
+//! | the cluster makes no progress, or misses an expectation | `liveness` |
 //!
 //! `roots` chooses the first claims and `slice` works through them. `invariants` adds violated protocol
 //! invariants. `selection` merges and orders the lines, with the faults that `faults` and `network` find
-//! relevant. `reported` knows which message fields the system omits. `format` turns values into text.
+//! relevant. `reported` knows which message fields the system omits, and `quorums` which quorum sizes it
+//! declares. `format` turns values into text.
 
 mod applied;
-mod backlog;
 mod clients;
 mod committed;
+mod durability;
 mod elections;
 mod entry_origin;
-mod expectations;
 mod faults;
 mod features;
 mod format;
 mod invariants;
+mod liveness;
 mod lost;
 mod network;
 mod persistence;
+mod quorums;
 mod reads;
 mod received;
-mod removed;
 mod reported;
 mod roots;
 mod selection;
-mod settle;
 mod slice;
 mod snapshots;
-mod stalled;
 mod terms;
-mod unelected;
 
 #[doc(hidden)]
-pub use crate::why::expectations::judge_alone;
+pub use crate::why::liveness::expectations::judge_alone;
 
 use crate::jobs::batch::Batch;
 use crate::recording::{Film, film};

@@ -3,6 +3,7 @@
 
 use crate::recording::tape::arrived;
 use crate::why::format::{kind, message, millis, nodes, occasion, ordinal, shortfall, votes};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
@@ -138,11 +139,11 @@ impl Slice<'_> {
         let mut replies = self.confirmations(renewed.unwrap_or(0), place);
         replies.retain(|reply| reply.requested.is_some_and(|sent| self.record(sent).step >= first));
         let heard = replies.iter().fold(node.bit(), |set, reply| set | reply.by.bit());
-        let members = self.members(node, moment, heard);
+        let members = self.members(Quorum::Read, node, moment, heard);
         // A system that has a message for quorum checks probably counts only the replies to it.
         let what = |reply: &Confirmation| self.record(reply.arrived).what;
         let last = replies.iter().max_by_key(|reply| what(reply) != What::Received(Kind::AppendEntriesReply));
-        let Some(last) = last.filter(|_| !members.has_quorum(heard)) else { return };
+        let Some(last) = last.filter(|_| !self.is_quorum(Quorum::Read, members, heard)) else { return };
         let again = match replies.iter().filter(|it| (it.by, what(it)) == (last.by, what(last))).count() {
             1 => String::new(),
             count => format!(
@@ -186,7 +187,7 @@ impl Slice<'_> {
                 counted.push(*reply);
             }
             heard |= reply.by.bit();
-            members.has_quorum(heard)
+            self.is_quorum(Quorum::Read, members, heard)
         })?;
         // The reply to the oldest message need not be the one that completes the quorum.
         let Confirmation { by, requested, arrived } =
@@ -222,7 +223,8 @@ impl Slice<'_> {
         let replies = self.confirmations(since, place).into_iter();
         let fresh = replies.filter(|reply| reply.requested.is_none_or(|sent| sent >= since));
         let heard = fresh.fold(node.bit(), |set, reply| set | reply.by.bit());
-        self.members(node, self.film.end_of(step, node), heard).has_quorum(heard)
+        let members = self.members(Quorum::Read, node, self.film.end_of(step, node), heard);
+        self.is_quorum(Quorum::Read, members, heard)
     }
 
     /// The replies in its own term that the leader that serves a read at `place` has received since `since`.
@@ -236,8 +238,8 @@ impl Slice<'_> {
         let confirms = |record: &Record| {
             let is_other = |kind: Kind| {
                 matches!(kind, Kind::Named(_))
-                    && !kind.name().starts_with("PreVote")
-                    && kind.name() != "ReadIndex"
+                    && !kind.standard_name().starts_with("PreVote")
+                    && kind.standard_name() != "ReadIndex"
                     && Administered::of(record).is_none()
                     && !is_forwarded(record)
             };

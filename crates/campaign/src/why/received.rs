@@ -59,7 +59,7 @@ impl Slice<'_> {
     pub(super) fn received(&self, place: usize) -> Option<Received> {
         let tape = self.film.tape();
         let record = tape.records()[place];
-        if record.what != What::Received(Kind::AppendEntries) || !self.reported().entries {
+        if record.what != What::Received(Kind::AppendEntries) || !self.reports_entries() {
             return None;
         }
         let Payload::AppendEntries { prev_log_index, .. } = record.event().payload()? else { return None };

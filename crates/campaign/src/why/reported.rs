@@ -8,21 +8,18 @@ use whitewater_check::types::Index;
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::Record;
 
-/// The optional fields that the messages of a run contain.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Reported {
-    /// An AppendEntries has its prevLogIndex and its number of entries.
-    pub(super) entries: bool,
-    /// A reply to it says whether it accepts, and up to which index.
-    pub(super) acks: bool,
-}
-
 impl Slice<'_> {
-    pub(super) fn reported(&self) -> Reported {
-        *self.reported.get_or_init(|| Reported { entries: self.reports_entries(), acks: self.reports_acks() })
+    /// Returns true if an AppendEntries has its prevLogIndex and its number of entries.
+    pub(super) fn reports_entries(&self) -> bool {
+        *self.has_entries.get_or_init(|| self.finds_entries())
     }
 
-    fn reports_entries(&self) -> bool {
+    /// Returns true if a reply to an AppendEntries says whether it accepts, and up to which index.
+    pub(super) fn reports_acks(&self) -> bool {
+        *self.has_acks.get_or_init(|| self.finds_acks())
+    }
+
+    fn finds_entries(&self) -> bool {
         let is_append = |record: &Record| receives(record, "AppendEntries");
         let has_range =
             self.records(0, usize::MAX).any(|(_, it)| is_append(it) && it.event().log_index() > 0);
@@ -33,7 +30,7 @@ impl Slice<'_> {
         has_range || !self.all().any(adds_entries)
     }
 
-    fn reports_acks(&self) -> bool {
+    fn finds_acks(&self) -> bool {
         let replies = || self.records(0, usize::MAX).filter(|(_, it)| sends(it, "AppendEntries reply"));
         let acks = || replies().filter(|(_, reply)| is_granted(reply));
         if acks().next().is_none() {
@@ -58,7 +55,7 @@ impl Slice<'_> {
     pub(super) fn acked_index(&self, arrival: usize) -> Index {
         let ack = self.record(arrival);
         let index = ack.event().log_index();
-        if index > 0 || self.reported().acks {
+        if index > 0 || self.reports_acks() {
             return index;
         }
         let request = self.film.tape().event(ack.cause).map(|(_, event)| event);

@@ -126,7 +126,7 @@ impl Slice<'_> {
     }
 
     /// Makes the entry of a node at an index the contested entry: the one that this explanation is about.
-    fn contest(&mut self, node: NodeId, index: Index, moment: Moment) -> Option<(Index, Entry)> {
+    pub(super) fn contest(&mut self, node: NodeId, index: Index, moment: Moment) -> Option<(Index, Entry)> {
         let held = self.film.entry(node, index, moment)?;
         self.contested = Some((index, held));
         self.contested
@@ -154,7 +154,7 @@ impl Slice<'_> {
     }
 
     /// If a node does not hold the contested entry, explains how it lost the entry.
-    fn also_lost(&mut self, node: NodeId, until: Moment) {
+    pub(super) fn also_lost(&mut self, node: NodeId, until: Moment) {
         let Some((index, held)) = self.contested else { return };
         let held = Some(held);
         if self.film.entry(node, index, until) != held || self.film.stored(node, index, until) != held {
@@ -241,52 +241,6 @@ impl Slice<'_> {
         for index in places {
             self.ask(Claim::Holds(b.0, index, b.1));
             self.ask(Claim::Holds(a.0, index, a.1));
-        }
-    }
-
-    /// An entry that counts as committed is not on a majority of disks.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements name the entry")]
-    fn not_durable(&mut self, finding: &Finding, evidence: &[Evidence]) {
-        let committed = evidence.iter().find_map(|one| match one.says {
-            Statement::AnsweredAsOf { command, index } => Some((one, index, Some(command))),
-            Statement::AcknowledgedMembers { .. } => {
-                Some((one, evidence.iter().find_map(|other| other.says.index())?, None))
-            }
-            Statement::Committed { index }
-            | Statement::CommittedDurably { index }
-            | Statement::WasCommitted { index } => Some((one, index, None)),
-            _ => None,
-        });
-        let Some((one, index, command)) = committed else { return };
-        let (node, moment) = (one.at.node, self.moment(one));
-        command.into_iter().for_each(|command| self.ask(Claim::Answered(command)));
-        evidence.iter().for_each(|one| self.too_few_disks(finding, one));
-        if self.contest(node, index, moment).is_none() {
-            return;
-        }
-        self.ask(Claim::Committed(node, index, moment));
-        let now = self.film.end_of(finding.at.step, finding.at.node);
-        self.all().for_each(|node| self.also_lost(node, now));
-    }
-
-    /// Adds how many disks have the entry at the time of the finding.
-    fn too_few_disks(&mut self, finding: &Finding, one: &Evidence) {
-        let (Statement::DurableOn { index, disks, nodes }
-        | Statement::DiskReplaced { index, disks, nodes, .. }) = one.says
-        else {
-            return;
-        };
-        let at = finding.at;
-        let last = self
-            .records(0, usize::MAX)
-            .rfind(|(_, record)| record.node == at.node && record.time <= at.time && record.step <= at.step);
-        if let Some((place, _)) = last {
-            self.tell_of(
-                200,
-                place,
-                "",
-                (Topic::End, format!("entry {index} is durable on {disks} of {nodes} voters")),
-            );
         }
     }
 

@@ -4,10 +4,8 @@ use crate::recording::tape::{begins_step, left};
 use crate::recording::{Film, Moment};
 use crate::why::Line;
 use crate::why::format::{members, occasion};
-use crate::why::reported::Reported;
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, VecDeque};
-use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::verdict::Verdict;
@@ -97,8 +95,9 @@ pub(super) struct Slice<'a> {
     pub(super) false_acks: Vec<(usize, String)>,
     /// Caches `adopts_on_append`.
     pub(super) on_append: OnceCell<bool>,
-    /// Caches `reported`.
-    pub(super) reported: OnceCell<Reported>,
+    /// Cache `reports_entries` and `reports_acks`.
+    pub(super) has_entries: OnceCell<bool>,
+    pub(super) has_acks: OnceCell<bool>,
     open: VecDeque<(u8, Claim)>,
     done: BTreeSet<Claim>,
     /// The number of claims between the current one and the facts.
@@ -130,7 +129,8 @@ impl<'a> Slice<'a> {
             lagging: None,
             false_acks: Vec::new(),
             on_append: OnceCell::new(),
-            reported: OnceCell::new(),
+            has_entries: OnceCell::new(),
+            has_acks: OnceCell::new(),
             told: Vec::new(),
             open: VecDeque::new(),
             done: BTreeSet::new(),
@@ -295,14 +295,6 @@ impl<'a> Slice<'a> {
         let to = to.min(records.len());
         let from = from.min(to);
         (from..to).zip(&records[from..to])
-    }
-
-    /// The configuration in which a node counted, in the step that ended at this moment. If the step changed it, the one
-    /// that favours the node.
-    pub(super) fn members(&self, node: NodeId, moment: Moment, counted: u64) -> Membership {
-        let [before, after] =
-            [moment.saturating_sub(1), moment].map(|moment| self.film.frame(node, moment).members);
-        if before.has_quorum(counted) { before } else { after }
     }
 
     /// The nodes to which a leader sends its log, according to its configuration.

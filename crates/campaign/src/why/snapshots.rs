@@ -14,7 +14,7 @@ use whitewater_sim::trace::{Record, What};
 
 /// Returns true if this message says how many pieces of a snapshot have arrived.
 fn is_piece_reply(record: &Record) -> bool {
-    left(record.what).is_some_and(|(kind, _)| kind.name() == "PieceReply")
+    left(record.what).is_some_and(|(kind, _)| kind.standard_name() == "PieceReply")
 }
 
 impl Slice<'_> {

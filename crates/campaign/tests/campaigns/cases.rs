@@ -40,7 +40,7 @@ const CASES: &[Case] = &[
         says: &[
             "n2 has started no election since the faults ended §5.2",
             "n3 has started no election since the faults ended §5.2",
-            "n3 resets its election timer on n1's AppendEntries (term 1, entry 2), although it is in term 2 breaks §5.2",
+            "n3 resets its election timer on n1's heartbeat (term 1, prevLogIndex 1), although it is in term 2 breaks §5.2",
         ],
         never: &["commitIndex is 1 breaks"],
     },
@@ -123,7 +123,7 @@ fn unmet_expectation_of_a_correct_cluster_blames_no_step() {
         let (verdict, story) = told(&scenario, None, 1);
         assert_eq!(verdict.outcome(), Outcome::Unmet);
         let told = text(&story).join("\n");
-        assert!(told.ends_with("was not true at any time in the run") && !told.contains(" breaks"), "{told}");
+        assert!(told.ends_with("was not true at any time so far") && !told.contains(" breaks"), "{told}");
     }
 }
 

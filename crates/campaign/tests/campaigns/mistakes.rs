@@ -120,7 +120,7 @@ pub(crate) const SEEDS: &[(&str, u64)] = &[
     ("transfers-for-ever", 7),
     ("truncates-matching", 2),
     ("trusts-its-lease", 61),
-    ("uses-members-when-applied", 3),
+    ("uses-members-when-applied", 295),
     ("votes-by-index-only", 36),
     ("votes-by-term-only", 10),
     ("votes-during-a-lease", 25),
@@ -160,7 +160,6 @@ pub(crate) const ELSEWHERE: &[(&str, &str)] = &[
     ("reads-before-its-first-commit", "§8"),
     ("refused-pre-vote-teaches-no-term", "§5.1"),
     ("sessions-expire-by-the-clock", "§8"),
-    ("takes-as-many-as-it-sends", "figure 2"),
     ("trusts-its-lease", "thesis §6.4"),
 ];
 

@@ -214,10 +214,16 @@ fn who_starts_from_a_snapshot_is_not_accused_of_what_it_stands_for() {
 
 #[test]
 fn who_asks_for_pre_votes_in_vain_is_not_said_to_wait() {
-    let (_, story) = told(&scenario("campaign/production"), Some("refused-pre-vote-teaches-no-term"), 140);
+    let scenario = made_up(
+        r#"{ "version": 1, "name": "pre-vote", "about": "Only n1 can win, but its term is behind.", "nodes": 3,
+             "run_for": "500ms", "network": { "latency": "1ms" }, "system": { "whitewater": { "pre_vote": 1 } },
+             "start": [{ "node": "n1", "term": 2, "log": [1, 2] }, { "node": "n2", "term": 5, "log": [1] }],
+             "timeline": [{ "at": "0s", "do": { "crash": { "node": "n3" } }, "standing": true }] }"#,
+    );
+    let (_, story) = told(&scenario, Some("refused-pre-vote-teaches-no-term"), 1);
     let text = text(&story).join("\n");
     assert!(
-        text.contains("n1 starts its 45th pre-vote") && !text.contains("has started no election"),
+        text.contains("n1 starts its 32nd pre-vote") && !text.contains("has started no election"),
         "{text}"
     );
 }
@@ -390,7 +396,7 @@ pub(crate) fn made_up(text: &str) -> Scenario {
 const IN_VAIN: [(&str, u32); 2] = [
     (
         r#"{ "version": 1, "name": "slow", "about": "Votes are durable too late.", "nodes": 5, "seed": 1,
-             "run_for": "10s", "disk": { "sync": "700ms" },
+             "run_for": "20s", "disk": { "sync": "700ms" },
              "clients": [{ "count": 1, "every": "2ms", "timeout": "1ms" }] }"#,
         100_000,
     ),

@@ -35,7 +35,7 @@ fn bound(measure: &str) -> String {
 
 #[test]
 fn each_kind_of_unmet_expectation_is_explained_without_blame() {
-    let table: [(&str, String, &[&str]); 9] = [
+    let table: [(&str, String, &[&str]); 10] = [
         (
             QUORUM_DOWN,
             bound("unavailability"),
@@ -52,6 +52,11 @@ fn each_kind_of_unmet_expectation_is_explained_without_blame() {
         (LATE_START, r#"{ "leader_within": "400ms" }"#.into(), &["a partition isolates", "becomes leader"]),
         (LEADER_DOWN, r#"{ "never": "term > 1" }"#.into(), &["n1 crashes", "`term > 1` becomes true"]),
         (ELECT, r#"{ "finally": "term > 99" }"#.into(), &["`term > 99` was not true at any time"]),
+        (
+            LEADER_DOWN,
+            r#"{ "before_recovery": "n1.role == leader" }"#.into(),
+            &["n1 crashes", "becomes false"],
+        ),
         (ELECT, r#"{ "sometimes": "term > 99" }"#.into(), &["n1 becomes leader of term 1"]),
     ];
     for system in ["whitewater", "noraft"] {
@@ -74,4 +79,20 @@ fn finally_names_the_crash_by_the_recovery_check() {
         assert!(text.contains("n1 is crashed by the recovery check while leader"), "{text}");
         assert!(text.contains("becomes false; it was true when fault injection ended"), "{text}");
     }
+}
+
+#[test]
+fn follower_that_falls_behind_under_load_is_shown_with_its_rate() {
+    let scenario = made_up(
+        r#"{ "version": 1, "name": "slow", "about": "Writes arrive faster than they are replicated.", "nodes": 3,
+             "run_for": "2s", "system": { "whitewater": { "entries_per_append": 1 } }, "network": { "latency": "20ms" },
+             "clients": [{ "count": 1, "every": "5ms", "reads": 0, "timeout": "10s" }], "measure": ["commit_latency"],
+             "timeline": [{ "at": "10ms", "do": { "timeout": { "node": "n1" } } }],
+             "expect": [{ "measured": { "what": "commit_latency", "percent": 100, "at_most": "200ms" } }] }"#,
+    );
+    let (_, story) =
+        explain_alone((SYSTEMS[0].runner)().as_mut(), scenario.plan(1), &Settings::default(), false)
+            .expect("it runs");
+    let text = text(&story).join("\n");
+    assert!(text.contains("entries behind n1 and falling back") && !text.contains(" breaks"), "{text}");
 }

@@ -87,10 +87,24 @@ const RULES: &[Rule] = &[
     ("a partition isolates @", |c| {
         c.does(|r| matches!(r.what, What::Partitioned(_)) && r.a.trailing_zeros() + 1 == c.number(0))
     }),
-    ("starts its #~ election since", |c| {
-        let ended = c.trace.iter().rposition(|r| r.what == What::Settling).unwrap_or(0);
-        let own = c.trace[ended..].iter().filter(|r| r.node == c.line.at.node);
-        own.filter(|r| r.what == What::Became(Role::Candidate)).count() == c.number(0) as usize
+    ("starts its #~ election since the", |c| {
+        c.candidacies_since(|r| r.what == What::Settling) == c.number(0)
+    }),
+    ("starts its #~ election since @'s crash", |c| {
+        c.candidacies_since(|r| r.what == What::Crashed && u32::from(r.node.0) + 1 == c.number(2))
+            == c.number(0)
+    }),
+    ("starts its #~ election since @ was elected", |c| {
+        c.candidacies_since(|r| r.what == What::Became(Role::Leader)) == c.number(0)
+    }),
+    ("is crashed by the recovery check", |c| {
+        let has_settled = c.trace.iter().any(|r| r.what == What::Settling && r.time <= c.line.at.time);
+        has_settled && c.does(|r| r.what == What::Crashed && c.age(r) == 0)
+    }),
+    ("without applying entry #", |c| {
+        let mut life =
+            c.so_far().collect::<Vec<_>>().into_iter().rev().take_while(|r| r.what != What::Started);
+        !life.any(|r| r.what == What::Applied && r.term == c.number(0))
     }),
 ];
 
@@ -138,6 +152,12 @@ impl Claim<'_> {
 
     fn does(&self, is: impl Fn(&Record) -> bool) -> bool {
         self.so_far().any(|record| record.step == self.line.at.step && is(record))
+    }
+
+    /// How often the line's node became candidate after the last such record.
+    fn candidacies_since(&self, is: impl Fn(&Record) -> bool) -> u32 {
+        let own = self.trace[self.trace.iter().rposition(is).unwrap_or(0)..].iter();
+        own.filter(|r| r.node == self.line.at.node && r.what == What::Became(Role::Candidate)).count() as u32
     }
 
     fn start_of(&self, step: u32) -> Option<&Record> {

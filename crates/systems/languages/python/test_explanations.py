@@ -18,10 +18,12 @@ from raft import Raft
 from whitewater import Entry, Members, Snapshot, play
 
 MARK = "misbehaves"
+OTHER_NAMES = {"PreVote": "RequestPreVote", "PreVoteReply": "RequestPreVoteResponse"}
 
 
 def bug(name: str) -> bool:
-    is_planted = sys.argv[2] == name
+    """A case is named `BUG` or `BUG/VARIANT`."""
+    is_planted = sys.argv[2].split("/")[0] == name
     if is_planted:
         print(MARK)
     return is_planted
@@ -70,7 +72,11 @@ class Extended(Raft):
             self.match_index[peer] = self.snapshot.last_index
             self.next_index[peer] = self.snapshot.last_index + 1
 
+    def send(self, to: int, kind: str, **fields: Any) -> None:
+        super().send(to, OTHER_NAMES.get(kind, kind) if sys.argv[2].endswith("other-names") else kind, **fields)
+
     def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        kind = {other: usual for usual, other in OTHER_NAMES.items()}.get(kind, kind)
         if kind == "request_vote" and bug("vote-ignored"):
             return
         if kind == "install_snapshot" and bug("snapshot-ignored"):
@@ -136,6 +142,14 @@ class Reconfigurable(Raft):
         super().replace_from(index, entries)
         for entry in entries:
             self.members = entry.members or self.members
+
+    def commit(self, index: int) -> None:
+        is_pending = self.id == 2 and "learners" in self.members and self.last_applied < self.last_index()
+        if is_pending and self.now > 60_000_000 and bug("members-snapshot-reverts"):
+            self.take_snapshot()
+            self.members = {"voters": [1, 2, 3]}
+        elif self.id != 2 or index < 2 or sys.argv[2] != "members-snapshot-reverts":
+            super().commit(index)
 
     def timer(self, timer: str | int) -> None:
         if self.id == 1:
@@ -214,7 +228,7 @@ class Plain(Raft):
         super().replace_from(index, entries)
 
     def commit(self, index: int) -> None:
-        if self.id == 3 and self.commit_index == 1 < index and (bug("plain-skips-entry") or bug("plain-skips-entry-at-the-end")):
+        if self.id == 3 and self.commit_index == 1 < index and bug("plain-skips-entry"):
             self.commit_index = self.last_applied = 2
         elif self.id == 3 and self.commit_index == 2 < index and bug("plain-applies-again"):
             self.last_applied = 1
@@ -240,10 +254,20 @@ class Plain(Raft):
             self.restore(Snapshot(index, self.term_at(index), self.stored_values["state"]))
             self.commit_index = self.last_applied = index
 
+    def is_majority(self, count: int) -> bool:
+        return count >= 2 if self.role == "leader" and "flexible" in sys.argv[2] else super().is_majority(count)
+
     def send_to_all(self) -> None:
         if self.last_index() > 1 and bug("plain-replies-early"):
             self.commit(self.last_index())
         super().send_to_all()
+
+    def append_entries_reply(
+        self, sender: int, term: int, granted: bool, acknowledged: int = 0, try_from: int = 0
+    ) -> None:
+        if not granted:
+            bug("plain-wipe-ignored")
+        super().append_entries_reply(sender, term, granted, acknowledged, try_from)
 
     def count_copies(self) -> None:
         if self.last_index() > 1 and bug("plain-commits-alone"):
@@ -270,6 +294,7 @@ CASES = {
     "no-timeout-now": TRANSFER,
     "timeout-now-ignored": TRANSFER,
     "pre-vote-denied": [],
+    "pre-vote-denied/other-names": [],
     "quorum-unused": [],
     "vote-ignored": [],
     "clients-rejected": [],
@@ -279,11 +304,13 @@ CASES = {
     "snapshot-assumed-delivered": LAGGING,
     "pre-vote-not-sent": [],
     "plain-skips-entry": LATER_WRITE,
-    "plain-skips-entry-at-the-end": [],
+    "plain-skips-entry/last": [],
+    "plain-skips-entry/flexible-quorums": LATER_WRITE,
     "plain-applies-again": LATER_WRITE,
     "plain-early-ack": [],
     "plain-commits-alone": [],
     "plain-replies-early": [],
+    "plain-wipe-ignored": [at(130, "wipe", node="n3"), at(140, "restart", node="n3")],
 }
 LEARNER = [at(40, "add", node="n4", learner=True)]
 NO_QUORUM = [*LEARNER, {**at(80, "cut_quorum", node="n1"), "for": "500ms"}]
@@ -308,6 +335,7 @@ WORDING = {
         "removes transfer target n3",
         "is not a voter",
     ),
+    "members-snapshot-reverts": (LEARNER, "after writing a snapshot at index 1", "not in its log"),
     "plain-failover": (
         [at(1, "crash", node="n3"), at(200, "crash", node="n1"), at(210, "restart", node="n1"), at(220, "timeout", node="n1")],
         "is crashed by the recovery check while leader",
@@ -316,7 +344,7 @@ WORDING = {
     "plain-witness": ([], "n3 stores entry 2 (term 1, no-op)", "breaks"),
     "plain-backlog": ([], "events queued behind it", "breaks"),
     "plain-named-values": (
-        [{**at(130, "crash", node=["n1", "n2", "n3"]), "for": "1ms"}],
+        [at(100, "request", node="n1", client=2, what={"put": 1}), {**at(160, "crash", node="n2"), "for": "1ms"}],
         "kept: value `index`; lost: value `state`",
         "term 0",
     ),
@@ -327,12 +355,15 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
     options = {"read_index": 1, "snapshot_every": int(name.startswith("snapshot"))}
     if name.startswith("members"):
         options.update(members=3, lease_reads=int("lease" in name))
+    if "wipe" in name:
+        options.update(recover_wiped=1)
     scenario = {
         "version": 1,
         "name": name,
         "about": "Triggers one bug.",
-        "nodes": 4 if "members" in options else 1 if name == "plain-replies-early" else 3,
+        "nodes": 4 if "members" in options or "flexible" in name else 1 if name == "plain-replies-early" else 3,
         "seed": 1,
+        "beyond_raft": "wipe" in name,
         "run_for": "600ms" if name in WORDING else "200ms",
         "network": {"latency": "1ms"},
         "disk": {"sync": "100us"},
@@ -366,8 +397,9 @@ def is_explained(whitewater: Path, name: str, folder: Path) -> bool:
 def main() -> None:
     if sys.argv[1] == "--bug":
         node = {"members": Reconfigurable, "plain": Plain}.get(sys.argv[2].split("-")[0], Extended)
-        options = ["read_index", "snapshot_every", "members", "lease_reads"]
-        play(node, options=options, leases="lease" in sys.argv[2])
+        options = ["read_index", "snapshot_every", "members", "lease_reads", "recover_wiped"]
+        quorums = [{"voters": 4, "election": 3, "commit": 2}] if "flexible" in sys.argv[2] else []
+        play(node, options=options, leases="lease" in sys.argv[2], quorums=quorums)
         return
     with tempfile.TemporaryDirectory() as folder:
         names = sys.argv[2:] or [*CASES, *WORDING]

@@ -2,6 +2,7 @@
 
 use crate::recording::Moment;
 use crate::why::format::{commas, nodes, shortfall};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -14,6 +15,7 @@ impl Slice<'_> {
     /// source, unless all nodes are voters.
     pub(in crate::why) fn tally(
         &self,
+        quorum: Quorum,
         noun: &str,
         (node, moment): (NodeId, Moment),
         members: Membership,
@@ -22,7 +24,7 @@ impl Slice<'_> {
         let is_default = members == Membership::of_first(self.film.nodes().into());
         let names = commas(agreed);
         let used = || self.sourced(node, members, moment);
-        match (members.has_quorum(agreed), is_default) {
+        match (self.is_quorum(quorum, members, agreed), is_default) {
             (true, true) => format!("({noun}: {names})"),
             (true, false) => format!("({noun}: {names}; {})", used()),
             (false, _) if agreed == 0 => format!("with no {noun}"),
@@ -37,9 +39,15 @@ impl Slice<'_> {
 
     /// The configuration in which a node was elected, or committed, in the step that ended at this moment. A
     /// configuration that the step adopted counts only if it makes `agreed` a quorum.
-    pub(in crate::why) fn decided_in(&self, node: NodeId, moment: Moment, agreed: u64) -> Membership {
-        let members = self.members(node, moment, agreed);
-        self.began_in(node, moment).filter(|_| !members.has_quorum(agreed)).unwrap_or(members)
+    pub(in crate::why) fn decided_in(
+        &self,
+        quorum: Quorum,
+        node: NodeId,
+        moment: Moment,
+        agreed: u64,
+    ) -> Membership {
+        let members = self.members(quorum, node, moment, agreed);
+        self.began_in(node, moment).filter(|_| !self.is_quorum(quorum, members, agreed)).unwrap_or(members)
     }
 
     /// Like `decided_in`, for the commit of an index. Committing a configuration entry may lead to the next
@@ -57,7 +65,7 @@ impl Slice<'_> {
         let precedes = pending.is_some_and(|(at, _)| (index..=new).contains(&at));
         self.began_in(node, moment)
             .filter(|_| precedes)
-            .unwrap_or_else(|| self.decided_in(node, moment, copies))
+            .unwrap_or_else(|| self.decided_in(Quorum::Commit, node, moment, copies))
     }
 
     /// The configuration in which a step began. `None` for a restart or an administrator's request, which
@@ -125,6 +133,7 @@ impl Slice<'_> {
     /// Explains the configuration in which a node counted a quorum in the step that ended at this moment.
     pub(in crate::why) fn counted_in(
         &mut self,
+        quorum: Quorum,
         node: NodeId,
         moment: Moment,
         members: Membership,
@@ -149,8 +158,8 @@ impl Slice<'_> {
         // A design that adopts configurations when it applies them may lag by one entry. A second entry
         // proves that the first is committed.
         if let [.., (previous, committed), _] = all[..]
-            && !committed.has_quorum(agreed)
-            && !latest.has_quorum(agreed)
+            && !self.is_quorum(quorum, committed, agreed)
+            && !self.is_quorum(quorum, latest, agreed)
             && self.source(node, members, before).is_none_or(|used| used < previous)
         {
             self.restart(node, self.film.noted(moment));

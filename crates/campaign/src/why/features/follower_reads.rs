@@ -140,7 +140,7 @@ impl Slice<'_> {
 /// Returns true for a message that belongs neither to replication nor to an election.
 fn is_custom(record: &Record) -> bool {
     record.event().message().is_some_and(|message| {
-        let is_known = |prefix: &&str| message.kind.name().starts_with(prefix);
+        let is_known = |prefix: &&str| message.kind.standard_name().starts_with(prefix);
         matches!(message.kind, Kind::Named(_) | Kind::Other)
             && !["Heartbeat", "PreVote", "TimeoutNow", "PieceReply"].iter().any(is_known)
     })

@@ -5,6 +5,7 @@ use crate::recording::Moment;
 use crate::recording::reel::Frame;
 use crate::recording::tape::{is_granted, is_sent, receives, sends};
 use crate::why::format::{end, message, nodes, occasion, votes};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
@@ -106,8 +107,8 @@ impl Slice<'_> {
             let sent =
                 own().filter(|(at, it)| *at >= first && request.split(" or ").any(|name| sends(it, name)));
             let asked = sent.fold(node.bit(), |set, (_, it)| set | it.peer.bit());
-            if members.has_quorum(working)
-                && !members.has_quorum(asked & working)
+            if self.is_quorum(Quorum::Election, members, working)
+                && !self.is_quorum(Quorum::Election, members, asked & working)
                 && self.is_leaderless(film.before(first))
             {
                 let text = format!(
@@ -235,10 +236,10 @@ impl Slice<'_> {
                 && film.tape().event(record.cause).is_some_and(|(_, request)| request.cause == round)
             {
                 let [began, now] = [round, record.step].map(|step| film.frame(node, film.end_of(step, node)));
-                let had_quorum = now.members.has_quorum(granted);
+                let had_quorum = self.is_quorum(Quorum::Election, now.members, granted);
                 granted |= record.peer.bit();
                 if !had_quorum
-                    && now.members.has_quorum(granted)
+                    && self.is_quorum(Quorum::Election, now.members, granted)
                     && now == began
                     && now.stored_term == now.term
                 {
@@ -253,7 +254,13 @@ impl Slice<'_> {
                 false => ("votes", "become leader", "§5.2"),
             };
             let (moment, agreed) = (film.before(place), unused[0].1);
-            let tally = self.tally(noun, (node, moment), self.members(node, moment, agreed), agreed);
+            let tally = self.tally(
+                Quorum::Election,
+                noun,
+                (node, moment),
+                self.members(Quorum::Election, node, moment, agreed),
+                agreed,
+            );
             self.accuse_at(place, section, format!("{node} has a quorum {tally} but does not {next}"));
         }
     }
@@ -278,9 +285,24 @@ impl Slice<'_> {
         let places: Vec<usize> = most.iter().map(|(place, _)| *place).collect();
         if self.repeated(&places).is_some() {
             // A correct exchange may waste its first chunks, too.
-            let (place, text) = most.swap_remove(REPEATS - 1);
+            let clearest = (REPEATS - 1..most.len()).find(|row| self.has_fresh_reply(places[*row]));
+            let (place, text) = most.swap_remove(clearest.unwrap_or(REPEATS - 1));
             self.accuse_at(place, "figure 13", text);
         }
+    }
+
+    /// Returns true if the node at this position has heard from the peer since it last took a snapshot. It cannot
+    /// have switched snapshots because the peer seemed to be down.
+    fn has_fresh_reply(&self, place: usize) -> bool {
+        let Record { node, peer, .. } = *self.record(place);
+        let is_reply = |record: &Record| {
+            let request = self.film.tape().event(record.cause);
+            record.peer == peer
+                && matches!(record.what, What::Received(_))
+                && request.is_some_and(|(_, request)| receives(request, "InstallSnapshot"))
+        };
+        let since = self.last_record(node, What::WroteSnapshot, 0, place).unwrap_or(0);
+        self.records(since, place + 1).any(|(_, record)| record.node == node && is_reply(record))
     }
 
     /// Returns true if a node's commitIndex rises within a few election timeouts after this position.

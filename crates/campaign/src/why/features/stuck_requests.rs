@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::{is_sent, receives, sends};
 use crate::why::format::{asked, kind, members, occasion, votes};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId, Term};
@@ -271,7 +272,7 @@ impl Slice<'_> {
             receives(reply, "HeartbeatReply") && request() == Some(sent.step)
         });
         let heard = replies.fold(node.bit(), |set, (_, reply)| set | reply.peer.bit());
-        (!frame.members.has_quorum(heard)).then_some(round)
+        (!self.is_quorum(Quorum::Commit, frame.members, heard)).then_some(round)
     }
 
     /// Messages may be lost, so a leader must repeat a quorum check that a read waits for.

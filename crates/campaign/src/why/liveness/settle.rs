@@ -10,12 +10,12 @@ const WEIGHT: u8 = 220;
 
 impl Slice<'_> {
     /// The position at which the settle phase began.
-    pub(super) fn settle_start(&self) -> Option<usize> {
+    pub(in crate::why) fn settle_start(&self) -> Option<usize> {
         self.records(0, usize::MAX).rfind(|(_, record)| record.what == What::Settling).map(|(place, _)| place)
     }
 
     /// Adds the start of the settle phase, with the nodes that ran once it had restarted them.
-    pub(super) fn faults_end(&mut self, start: usize) {
+    pub(in crate::why) fn faults_end(&mut self, start: usize) {
         let time = self.record(start).time;
         let until = self.film.tape().records().partition_point(|record| record.time <= time);
         let last = |node, what| self.last_record(node, what, 0, until);
@@ -24,7 +24,7 @@ impl Slice<'_> {
     }
 
     /// Returns true if the recovery check caused the crash at this position.
-    pub(super) fn is_recovery_crash(&self, crash: usize) -> bool {
+    pub(in crate::why) fn is_recovery_crash(&self, crash: usize) -> bool {
         let Record { node, step, time, .. } = *self.record(crash);
         if self.settle_start().is_none_or(|start| crash < start) {
             return false;
@@ -45,23 +45,20 @@ impl Slice<'_> {
     }
 
     /// Returns true if the node that crashes at this position was leader.
-    pub(super) fn was_leader(&self, crash: usize) -> bool {
+    pub(in crate::why) fn was_leader(&self, crash: usize) -> bool {
         let node = self.record(crash).node;
         let changes = |record: &Record| matches!(record.what, What::Became(_) | What::Started);
         let last = self.records(0, crash).rfind(|(_, record)| record.node == node && changes(record));
         last.is_some_and(|(_, record)| record.what == What::Became(Role::Leader))
     }
 
-    /// The last crash of a leader by the recovery check, unless it came with the start of the phase.
-    pub(super) fn forced_failover(&self) -> Option<usize> {
-        let start = self.record(self.settle_start()?).time;
-        self.recovery_crashes()
-            .into_iter()
-            .rfind(|crash| self.record(*crash).time > start && self.was_leader(*crash))
+    /// The last crash by the recovery check. The cluster had caught up then, so earlier trouble was resolved.
+    pub(in crate::why) fn last_recovery_crash(&self) -> Option<usize> {
+        self.recovery_crashes().pop()
     }
 
     /// Adds the recovery check's crashes of leaders, and of the nodes that are down at the end.
-    pub(super) fn show_recovery_crashes(&mut self) {
+    pub(in crate::why) fn show_recovery_crashes(&mut self) {
         for crash in self.recovery_crashes() {
             let restart = self.first_record(self.record(crash).node, What::Started, crash, usize::MAX);
             if restart.is_none() || self.was_leader(crash) {

@@ -38,7 +38,7 @@ enum Reason {
 
 impl Slice<'_> {
     /// Reports everything that keeps a cluster without a leader, after this position of the trace.
-    pub(super) fn unelected(&mut self, since: usize) {
+    pub(in crate::why) fn unelected(&mut self, since: usize) {
         self.all().for_each(|node| self.waits_for_ever(node));
         self.candidacies(since);
         self.all().for_each(|node| self.put_off(node));
@@ -86,7 +86,8 @@ impl Slice<'_> {
     /// often it has asked, and returns true if it has.
     fn asks_for_pre_votes(&mut self, node: NodeId, since: usize) -> bool {
         let asks = |record: &Record| {
-            record.node == node && left(record.what).is_some_and(|(kind, _)| kind.name() == "PreVote")
+            record.node == node
+                && left(record.what).is_some_and(|(kind, _)| kind.standard_name() == "PreVote")
         };
         let steps: BTreeSet<u32> = self
             .records(since, usize::MAX)
@@ -283,6 +284,7 @@ impl Slice<'_> {
         match self.record(since) {
             _ if since == 0 => "the run began".to_owned(),
             record if record.what == What::Crashed => format!("{}'s crash", record.node),
+            record if record.what == What::Became(Role::Leader) => format!("{} was elected", record.node),
             _ => "the faults ended".to_owned(),
         }
     }

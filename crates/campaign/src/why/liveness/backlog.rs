@@ -13,14 +13,14 @@ const WEIGHT: u8 = 205;
 
 impl Slice<'_> {
     /// Since when a node has had events waiting without a break, if that is longer than an election timeout.
-    pub(super) fn backlogged_since(&self, node: NodeId, now: Moment) -> Option<Moment> {
+    pub(in crate::why) fn backlogged_since(&self, node: NodeId, now: Moment) -> Option<Moment> {
         let lengths = self.film.queue_lengths(node, now);
         let (since, _) = lengths.iter().rev().take_while(|(_, length)| *length > 0).last()?;
         (self.elapsed(*since, now) > self.film.patience()).then_some(*since)
     }
 
     /// For how long a node had no event waiting, between two moments.
-    pub(super) fn idle_time(&self, node: NodeId, from: Moment, to: Moment) -> Nanos {
+    pub(in crate::why) fn idle_time(&self, node: NodeId, from: Moment, to: Moment) -> Nanos {
         let lengths = self.film.queue_lengths(node, to);
         let ends = lengths.iter().skip(1).map(|(moment, _)| *moment).chain([to]);
         let busy = lengths.iter().zip(ends).filter(|((_, length), end)| *length > 0 && *end > from);
@@ -28,12 +28,12 @@ impl Slice<'_> {
         self.elapsed(from, to).saturating_sub(busy)
     }
 
-    pub(super) fn elapsed(&self, from: Moment, to: Moment) -> Nanos {
+    pub(in crate::why) fn elapsed(&self, from: Moment, to: Moment) -> Nanos {
         self.film.moments()[to].time.saturating_sub(self.film.moments()[from].time)
     }
 
     /// Reports the events that have been waiting for a node's disk.
-    pub(super) fn backlog(&mut self, node: NodeId, now: Moment) {
+    pub(in crate::why) fn backlog(&mut self, node: NodeId, now: Moment) {
         let Some(since) = self.backlogged_since(node, now) else { return };
         let Some(&(_, queued)) = self.film.queue_lengths(node, now).last() else { return };
         let until = self.film.noted(now);
@@ -55,7 +55,13 @@ impl Slice<'_> {
     }
 
     /// Reports a follower whose log grows between two moments, but more slowly than the leader's.
-    pub(super) fn falls_behind(&mut self, leader: NodeId, follower: NodeId, from: Moment, to: Moment) {
+    pub(in crate::why) fn falls_behind(
+        &mut self,
+        leader: NodeId,
+        follower: NodeId,
+        from: Moment,
+        to: Moment,
+    ) {
         let film = self.film;
         let same_life = |node| film.reel(node).since(to, |it| it.up && it.life == film.frame(node, to).life);
         let Some((first, second)) = same_life(leader).zip(same_life(follower)) else { return };

@@ -38,11 +38,11 @@ pub fn judge_alone(verdict: &mut Verdict, judges_sometimes: bool) {
 
 /// The measure that an expectation with this key bounds.
 fn measure_of(key: &str) -> Option<Measure> {
-    Measure::ALL.into_iter().find(|measure| key.split(' ').next() == Some(measure.name()))
+    Measure::ALL.into_iter().find(|measure| key.starts_with(&format!("{measure} p")))
 }
 
 impl Slice<'_> {
-    pub(super) fn unmet_expectations(&mut self) {
+    pub(in crate::why) fn unmet_expectations(&mut self) {
         let verdict = self.verdict;
         for unmet in verdict.unmet() {
             let key = unmet.what.as_str();
@@ -83,27 +83,30 @@ impl Slice<'_> {
         self.settle_start().into_iter().for_each(|start| self.faults_end(start));
     }
 
-    /// Shows the step or action that made a `never` true, or a `finally` false for the last time.
+    /// Shows the step or action that made a `never` true, or any other condition false for the last time.
     fn unmet_condition(&mut self, history: &ConditionHistory) -> bool {
         let ConditionHistory { quantifier, condition, changes } = history;
-        let is_finally = *quantifier == Quantifier::Finally;
-        let change = match is_finally {
-            true => changes.iter().rfind(|(_, holds)| !holds),
-            false => changes.iter().find(|(_, holds)| *holds),
-        };
-        let trace_end = self.film.tape().records().len();
-        let Some(&(moment, _)) = change else {
-            if is_finally {
+        let settle_start = self.settle_start();
+        // Only `finally` is judged after the recovery check.
+        let (is_never, is_finally) = (*quantifier == Quantifier::Never, *quantifier == Quantifier::Finally);
+        let end = settle_start.filter(|_| !is_finally).unwrap_or(self.film.tape().records().len());
+        let mut judged = changes
+            .iter()
+            .filter(|(moment, holds)| *holds == is_never && (is_never || self.film.noted(*moment) <= end));
+        let Some(&(moment, _)) = (if is_never { judged.next() } else { judged.next_back() }) else {
+            if !is_never {
                 self.overview();
-                self.show_recovery_crashes();
-                let text = format!("`{condition}` was not true at any time in the run");
-                self.tell_of(MISSED, trace_end.saturating_sub(1), "", (Topic::End, text));
+                let text = format!("`{condition}` was not true at any time so far");
+                self.tell_of(MISSED, end.saturating_sub(1), "", (Topic::End, text));
             }
-            return is_finally;
+            if is_finally {
+                self.show_recovery_crashes();
+            }
+            return !is_never;
         };
         let (from, to) = (self.film.noted(moment.saturating_sub(1)), self.film.noted(moment));
-        let mut text = format!("`{condition}` becomes {}", !is_finally);
-        if let Some(start) = self.settle_start().filter(|start| is_finally && *start < to) {
+        let mut text = format!("`{condition}` becomes {is_never}");
+        if let Some(start) = settle_start.filter(|start| is_finally && *start < to) {
             let before = self.film.before(start);
             if changes.iter().rfind(|(at, _)| *at <= before).is_some_and(|(_, holds)| *holds) {
                 text += "; it was true when fault injection ended";
@@ -111,20 +114,21 @@ impl Slice<'_> {
             self.faults_end(start);
             self.show_recovery_crashes();
         }
-        let place = match self.film.moments()[moment].ended.and_then(|(step, _)| self.film.tape().event(step))
-        {
-            Some((place, event)) => {
-                self.steps_to(event.step);
-                place
-            }
-            None => to.saturating_sub(1),
-        };
-        self.tell_of(MISSED, place, "", (Topic::Outcome, text));
         self.key_events(CONTEXT + 20, (from, to));
         self.key_events(CONTEXT - 10, (0, from));
-        if is_finally {
-            self.key_events(CONTEXT, (to, trace_end));
+        if !is_never {
+            self.key_events(CONTEXT, (to, end));
         }
+        let event = self.film.moments()[moment].ended.and_then(|(step, _)| self.film.tape().event(step));
+        if let Some((_, event)) = event {
+            self.steps_to(event.step);
+        }
+        self.tell_of(
+            MISSED,
+            event.map_or(to.saturating_sub(1), |(place, _)| place),
+            "",
+            (Topic::Outcome, text),
+        );
         true
     }
 

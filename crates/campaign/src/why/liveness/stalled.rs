@@ -3,8 +3,8 @@
 
 use crate::recording::Moment;
 use crate::recording::tape::{arrived, is_granted, is_sent, left, receives};
-use crate::why::faults::NOMINAL_RATE;
 use crate::why::format::{end, list, message, millis, nodes, occasion, ordinal, role};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
@@ -17,25 +17,24 @@ use whitewater_sim::words::Transferred;
 /// A leader counts as stuck after this many rejections at one index. A few rejections are normal.
 const STUCK: u32 = 20;
 
-/// A transfer of leadership has failed after this many of the shortest election timeouts.
+/// A transfer of leadership has failed, and an election is long past, after this many of the shortest election timeouts.
 const PATIENCE: Nanos = 20;
 
 impl Slice<'_> {
-    pub(super) fn stalled(&mut self) {
+    pub(in crate::why) fn stalled(&mut self) {
         let film = self.film;
         let last = film.moments().len().saturating_sub(1);
         let since = self.settle_start().unwrap_or(0);
         self.settle_start().into_iter().for_each(|start| self.faults_end(start));
         self.show_recovery_crashes();
-        // The recovery check crashes the leader only once the cluster has caught up, so earlier trouble was resolved.
-        let unresolved = self.forced_failover().unwrap_or(since);
+        let unresolved = self.last_recovery_crash().unwrap_or(since);
         self.all().for_each(|node| self.plight(node, last));
         self.all().for_each(|node| self.halts(node, since, last));
         self.all().for_each(|node| _ = self.wrong_configuration(node, last));
         if self.stuck_request(last) {
             return;
         }
-        self.unelected(unresolved);
+        self.unelected(unresolved.max(self.lasting_election(last).unwrap_or(0)));
         self.all().for_each(|node| self.ignores_newer_term(node, last));
         self.all().for_each(|node| self.stops_applying(node, last));
         self.all().for_each(|node| self.skips_last_entries(node, last));
@@ -60,6 +59,14 @@ impl Slice<'_> {
             self.hands_over_for_ever(node);
         }
         self.stuck_exchanges(since, last);
+    }
+
+    /// The position of the last election, if its winner has led for a long time since. Earlier elections are over.
+    fn lasting_election(&self, last: Moment) -> Option<usize> {
+        let (place, elected) =
+            self.records(0, usize::MAX).rfind(|(_, it)| it.what == What::Became(Role::Leader))?;
+        let has_lasted = self.elapsed(self.film.after(place), last) > PATIENCE * self.film.patience();
+        (has_lasted && self.leaders(last).contains(&(elected.node, elected.term.into()))).then_some(place)
     }
 
     /// A leader that hands over refuses requests, but it must give up after the longest election timeout (thesis §3.10).
@@ -111,20 +118,14 @@ impl Slice<'_> {
     /// The first timer of a node before `until` that fires more than the longest election timeout after
     /// `began`, by the node's own clock.
     fn overdue_timer(&self, began: usize, until: usize) -> Option<usize> {
-        let Record { node, time: mut last, .. } = *self.record(began);
-        let limit = u128::from(self.film.election_timeout_max) * u128::from(NOMINAL_RATE);
-        let (mut rate, mut elapsed) = (NOMINAL_RATE, 0);
-        for (place, record) in self.records(0, until).filter(|(_, record)| record.node == node) {
-            elapsed += u128::from(record.time.saturating_sub(last)) * u128::from(rate);
-            last = last.max(record.time);
-            // A jump only brings the deadline forward, so ignoring it never blames a correct step.
-            if let TraceEvent::ClockRate { parts_per_million, ahead_ms: 0 } = record.event() {
-                rate = parts_per_million;
-            } else if elapsed > limit && matches!(record.what, What::Interval | What::ElectionTimeout) {
-                return Some(place);
-            }
-        }
-        None
+        let Record { node, step, .. } = *self.record(began);
+        let deadline = self.film.leader_clock(node, step)?.saturating_add(self.film.election_timeout_max);
+        let is_overdue = |record: &Record| {
+            let is_timer =
+                record.node == node && matches!(record.what, What::Interval | What::ElectionTimeout);
+            is_timer && self.film.leader_clock(node, record.step).is_some_and(|clock| clock > deadline)
+        };
+        self.records(began, until).find(|(_, record)| is_overdue(record)).map(|(place, _)| place)
     }
 
     /// Reports the faults that last until the end of the run and keep a node from working.
@@ -174,7 +175,7 @@ impl Slice<'_> {
         let film = self.film;
         let counts = |kind: Kind| match kind {
             Kind::AppendEntries | Kind::AppendEntriesReply | Kind::RequestVoteReply => true,
-            Kind::Named(_) => kind.name().ends_with("Reply"),
+            Kind::Named(_) => kind.standard_name().ends_with("Reply"),
             Kind::RequestVote | Kind::InstallSnapshot | Kind::Other => false,
         };
         let written = self
@@ -285,8 +286,15 @@ impl Slice<'_> {
             let text = format!(
                 "{leader} keeps nextIndex for {node} above index {index}, which {node} acked earlier"
             );
-            self.tell_of(182, place, "§5.3", text);
             self.ack_from_replaced_disk(leader, node, index, last);
+            let is_wiped = self.last_record(node, What::Disk(DiskState::Wiped), 0, place).is_some();
+            // Raft lets a leader rely on an ack, unless the system promises to recover wiped followers.
+            if is_wiped && film.recovers_wiped & leader.bit() != 0 && !self.has_blame() {
+                let text = format!("{text}; with `recover_wiped` it must resend its log after a rejection");
+                self.accuse_at(place, "§5.3", text);
+            } else {
+                self.tell_of(182, place, "§5.3", text);
+            }
             let held = film.reel(node).first(0, |frame| frame.last_index >= index);
             return held.into_iter().for_each(|moment| self.ask(Claim::Lost(node, index, moment)));
         }
@@ -302,7 +310,7 @@ impl Slice<'_> {
 
     /// Returns true if the system may be waiting for a numbered timer, which a recording shows only once it
     /// fires.
-    pub(super) fn may_await_numbered_timer(&self, since: Moment) -> bool {
+    pub(in crate::why) fn may_await_numbered_timer(&self, since: Moment) -> bool {
         let moments = self.film.moments();
         let remaining =
             moments.last().zip(moments.get(since)).map_or(0, |(last, then)| last.time - then.time);
@@ -376,7 +384,7 @@ impl Slice<'_> {
         }
     }
 
-    /// A leader must commit what a majority holds (§5.3). Reports the step in which it could have done so.
+    /// A leader must commit what a quorum holds (§5.3). Reports the step in which it could have done so.
     fn brings_nothing_through(&mut self, leader: NodeId, last: Moment) {
         let film = self.film;
         let frame = film.frame(leader, last);
@@ -390,32 +398,34 @@ impl Slice<'_> {
         let mut holding = 0;
         let enough = copies.iter().find(|(node, _)| {
             holding |= node.bit();
-            frame.members.has_quorum(holding)
+            self.is_quorum(Quorum::Commit, frame.members, holding)
         });
         let Some((_, index)) = enough.copied() else { return };
         let own = film.term_at(leader, index, last) == Some(frame.term);
         if !own || index <= frame.commit_index {
             return;
         }
-        let holders = nodes(
-            copies.iter().filter(|(_, held)| *held >= index).fold(0, |set, (node, _)| set | node.bit()),
-        );
-        let text = format!(
-            "{leader} leaves commitIndex at {}, although a quorum ({holders}) has entry \
-                 {index} from its term",
-            frame.commit_index
-        );
-        let enough = |moment: &Moment| {
-            let copies = self.copies(leader, frame.term, *moment);
+        // Under load, the first entry that it could have committed shows when the trouble began.
+        let log = film.reel(leader).memory.whole(last);
+        let is_own = |at: &Index| log.get(*at as usize - 1).is_some_and(|entry| entry.term == frame.term);
+        let index = (frame.commit_index + 1..index).find(is_own).unwrap_or(index);
+        let holders = |moment: Moment| {
+            let copies = self.copies(leader, frame.term, moment);
             let held =
                 copies.iter().filter(|(_, held)| *held >= index).fold(0, |set, (node, _)| set | node.bit());
-            let stored = film.stored(leader, index, *moment).map_or(0, |_| leader.bit());
-            frame.members.has_quorum(held | stored)
+            held | film.stored(leader, index, moment).map_or(0, |_| leader.bit())
         };
         // The number of copies only grows while a leader leads.
-        let moments: Vec<Moment> = self.steps_of(leader).collect();
-        let place = moments.partition_point(|moment| !enough(moment));
-        self.accuse(leader, moments.get(place).copied().unwrap_or(last), "§5.3", text);
+        let adopted = film.reel(leader).since(last, |it| it.members == frame.members).unwrap_or(0);
+        let moments: Vec<Moment> = self.steps_of(leader).filter(|moment| *moment >= adopted).collect();
+        let first = moments
+            .partition_point(|moment| !self.is_quorum(Quorum::Commit, frame.members, holders(*moment)));
+        let moment = moments.get(first).copied().unwrap_or(last);
+        let text = format!(
+            "{leader} leaves entry {index} from its term uncommitted, although a quorum ({}) has it from here on",
+            nodes(holders(moment))
+        );
+        self.accuse(leader, moment, "§5.3", text);
     }
 
     /// Reports the last message from a leader to each follower, and the last reply.

@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::is_sent;
 use crate::why::format::{end, list, occasion, votes};
+use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -13,7 +14,7 @@ use whitewater_sim::trace::{Record, What};
 impl Slice<'_> {
     /// Reports how `node`, which has started no election after position `since` of the trace, causes this
     /// deadlock. Returns false if it does not.
-    pub(super) fn blocks_election_after_removal(&mut self, node: NodeId, since: usize) -> bool {
+    pub(in crate::why) fn blocks_election_after_removal(&mut self, node: NodeId, since: usize) -> bool {
         let film = self.film;
         let last = film.moments().len().saturating_sub(1);
         let Some((index, configuration)) = self.uncommitted_removal(node, last) else { return false };
@@ -96,7 +97,7 @@ impl Slice<'_> {
             self.all().filter(|node| self.film.frame(*node, last).up && log(*node) <= log(candidate));
         votes(frame.members, voter)
             && log(voter) > log(candidate)
-            && !frame.members.has_quorum(willing.fold(0, |set, node| set | node.bit()))
+            && !self.is_quorum(Quorum::Election, frame.members, willing.fold(0, |set, node| set | node.bit()))
     }
 
     /// Blames the last election timeout after position `appended`, if the node ignored it. A node that counts

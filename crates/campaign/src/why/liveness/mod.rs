@@ -1,0 +1,16 @@
+//! Explains runs that break no safety property but fail to do something: stalls and unmet expectations.
+//!
+//! | subject | file |
+//! |---|---|
+//! | a cluster that does not recover | `stalled` |
+//! | no leader is elected | `unelected`, `removed` |
+//! | a node that is slow rather than wrong | `backlog` |
+//! | what the recovery check did | `settle` |
+//! | an unmet expectation | `expectations` |
+
+mod backlog;
+pub(super) mod expectations;
+mod removed;
+mod settle;
+mod stalled;
+mod unelected;
