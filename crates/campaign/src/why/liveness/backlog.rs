@@ -65,8 +65,9 @@ impl Slice<'_> {
         let film = self.film;
         let same_life = |node| film.reel(node).since(to, |it| it.up && it.life == film.frame(node, to).life);
         let Some((first, second)) = same_life(leader).zip(same_life(follower)) else { return };
+        let leads = film.reel(leader).since(to, |it| it.term == film.frame(leader, to).term).unwrap_or(to);
+        let start = from.max(first).max(second).max(leads);
         // The log of a node is known once its first step has ended.
-        let start = from.max(first).max(second);
         let Some(from) = self.steps_of(follower).find(|moment| (start..to).contains(moment)) else { return };
         let Some(to) = self.steps_of(follower).rev().find(|moment| *moment <= to) else { return };
         let last = |node, moment| film.frame(node, moment).last_index;
@@ -82,7 +83,11 @@ impl Slice<'_> {
             sizes.fold((0, 0), |(batches, largest), size| (batches + 1, size.max(largest)));
         let behind = last(leader, to).saturating_sub(last(follower, to));
         // Any follower trails by the entries in flight, so only a gap of several batches counts.
-        if growth(follower) == 0 || growth(follower) >= growth(leader) || behind <= 2 * largest {
+        if batches == 0
+            || growth(follower) == 0
+            || growth(follower) >= growth(leader)
+            || behind <= 2 * largest
+        {
             return;
         }
         let text = format!(

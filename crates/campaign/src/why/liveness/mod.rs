@@ -4,12 +4,14 @@
 //! |---|---|
 //! | a cluster that does not recover | `stalled` |
 //! | no leader is elected | `unelected`, `removed` |
+//! | a follower keeps rejecting entries | `rejections` |
 //! | a node that is slow rather than wrong | `backlog` |
 //! | what the recovery check did | `settle` |
 //! | an unmet expectation | `expectations` |
 
 mod backlog;
 pub(super) mod expectations;
+mod rejections;
 mod removed;
 mod settle;
 mod stalled;
