@@ -144,7 +144,7 @@ class Reconfigurable(Raft):
             self.members = entry.members or self.members
 
     def commit(self, index: int) -> None:
-        is_pending = self.id == 2 and "learners" in self.members and self.last_applied < self.last_index()
+        is_pending = self.id == 2 and self.members != {"voters": [1, 2, 3]} and self.last_applied < self.last_index()
         if is_pending and self.now > 60_000_000 and bug("members-snapshot-reverts"):
             self.take_snapshot()
             self.members = {"voters": [1, 2, 3]}

@@ -54,7 +54,9 @@ impl Slice<'_> {
 
     /// The last crash by the recovery check. The cluster had caught up then, so earlier trouble was resolved.
     pub(in crate::why) fn last_recovery_crash(&self) -> Option<usize> {
-        self.recovery_crashes().pop()
+        // A crash that comes with the start of the phase precedes any check of the cluster.
+        let start = self.record(self.settle_start()?).time;
+        self.recovery_crashes().pop().filter(|crash| self.record(*crash).time > start)
     }
 
     /// Adds the recovery check's crashes of leaders, and of the nodes that are down at the end.
