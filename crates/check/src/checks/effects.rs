@@ -137,9 +137,9 @@ impl Checks {
             return holders;
         }
         // The node may have written the entry in this step, after its log was last observed.
-        let candidates = self.logs.iter().filter_map(|log| log.durable(index)).map(of);
-        let best = candidates.max_by_key(|holders| (self.quorums.any(*holders), holders.count_ones()));
-        best.filter(|holders| own.is_none() || self.quorums.any(*holders)).or(own).unwrap_or(0)
+        let mut candidates = self.logs.iter().filter_map(|log| log.durable(index)).map(of);
+        let written = || self.logs[node.slot()].durable(index).map(of);
+        candidates.find(|holders| self.quorums.any(*holders)).or(own).or_else(written).unwrap_or(0)
     }
 
     #[inline(never)]

@@ -297,7 +297,10 @@ impl Checks {
         let log = &self.logs[node.slot()];
         for (offset, entry) in (0..).zip(entries) {
             let index = from.saturating_add(offset);
-            self.extensions.configurations.learn(index, *entry, || log.durable(index));
+            if let Some(members) = self.extensions.configurations.learn(index, *entry, || log.durable(index))
+            {
+                self.quorums.learn(index, members);
+            }
         }
     }
 
@@ -324,6 +327,7 @@ impl Checks {
                     at,
                     entry.term,
                     (index, members),
+                    &quorums.sizes,
                     findings,
                 );
             }

@@ -3,7 +3,7 @@
 use crate::bench::{Bench, append, granted, request, texts};
 use crate::members::{appends, changes, follow, joint, led_by_n1, voters, with_learners};
 use whitewater_check::checks::{Checks, TransferClaim};
-use whitewater_check::membership::Membership;
+use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
 use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
@@ -136,6 +136,19 @@ fn consecutive_configurations_have_overlapping_quorums() {
             "previous configuration: voters {n1, n2, n3}",
         );
     }
+}
+
+#[test]
+fn one_more_voter_is_too_many_if_a_smaller_quorum_commits() {
+    let grow = |sizes: QuorumSizes| {
+        let mut bench = led_by_n1();
+        bench.checks.use_quorum_sizes(&sizes);
+        changes(&mut bench, 1, voters(&[1, 2, 3, 4]));
+        bench
+    };
+    grow(QuorumSizes::default()).assert_clean();
+    let half = QuorumSizes::default().with(4, 3, 2).unwrap();
+    assert_says(&grow(half), Property::OneChangeAtATime, "previous configuration: voters {n1, n2, n3}");
 }
 
 #[test]

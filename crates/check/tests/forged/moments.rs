@@ -1,7 +1,7 @@
 //! Effects are judged against the disks and the configuration of the moment at which they happen.
 
 use crate::bench::{Bench, append, entries, granted, request, texts};
-use crate::members::{appends, changes, follow, founded, led_by_n1, voters, with_learners};
+use crate::members::{appends, changes, follow, founded, joint, led_by_n1, voters, with_learners};
 use whitewater_check::checks::Checks;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
@@ -88,6 +88,22 @@ fn a_commit_may_rely_on_a_configuration_that_its_unfinished_step_appended() {
     };
     commit(true).assert_clean();
     commit(false).assert_only(Property::CommitDurability);
+}
+
+#[test]
+fn a_commit_may_rely_on_a_configuration_that_is_compacted_before_it_is_observed() {
+    let mut bench = led_by_n1();
+    changes(&mut bench, 1, joint(&[1, 2, 3], &[1]));
+    follow(&mut bench, 1, &[2, 3]);
+    bench.commit(1, 2);
+    let (at, alone) = (bench.at(1), voters(&[1]));
+    bench.checks.durable(at, None, Some((3, &[Entry { term: 1, command: alone.to_command() }])));
+    bench.checks.applies_first(at, 3);
+    let leader = bench.fake(1);
+    leader.log.push(Entry { term: 1, command: alone.to_command() });
+    (leader.snapshot, leader.changed, leader.members) = ((3, 1), Some(4), Some(alone));
+    bench.checks.suspended(at, &bench.fakes[0]);
+    bench.assert_clean();
 }
 
 #[test]

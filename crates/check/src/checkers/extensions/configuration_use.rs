@@ -9,11 +9,11 @@
 use crate::checkers::extensions::configurations::{Configurations, Placed};
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::membership::Membership;
+use crate::membership::{Membership, QuorumSizes};
 use crate::property::Property;
 use crate::state::observations::Seen;
 use crate::state::prefix_ids::Prefixes;
-use crate::types::{At, Index, Term, majority};
+use crate::types::{At, Index, Term};
 
 /// The configurations in one log.
 pub(crate) struct Lineage<'a> {
@@ -34,9 +34,16 @@ impl Lineage<'_> {
     }
 
     /// The leader of `term` appended a configuration.
-    pub(crate) fn appended(&self, at: At, term: Term, (index, members): Placed, findings: &mut Findings) {
+    pub(crate) fn appended(
+        &self,
+        at: At,
+        term: Term,
+        (index, members): Placed,
+        sizes: &QuorumSizes,
+        findings: &mut Findings,
+    ) {
         let (previous_index, previous) = self.at(index - 1);
-        if !halves(previous).any(|old| halves(members).any(|new| majorities_overlap(old, new))) {
+        if !halves(previous).any(|old| halves(members).any(|new| quorums_overlap(sizes, old, new))) {
             findings.report(Property::OneChangeAtATime, at, || {
                 vec![
                     Evidence::new(at, Statement::ChangedMembers { term, index, members }),
@@ -115,11 +122,14 @@ fn halves(members: Membership) -> impl Iterator<Item = u64> {
     [members.voters, members.outgoing].into_iter().filter(|half| *half != 0)
 }
 
-/// Returns true if every majority of one set shares a node with every majority of the other.
-fn majorities_overlap(one: u64, other: u64) -> bool {
+/// Returns true if every election quorum of either set shares a node with every quorum of the other.
+fn quorums_overlap(sizes: &QuorumSizes, one: u64, other: u64) -> bool {
     let shared = one & other;
-    let needed = |set: u64| majority(set.count_ones()).saturating_sub((set & !shared).count_ones());
-    needed(one) + needed(other) > shared.count_ones()
+    let needed = |set: u64, size: u32| size.saturating_sub((set & !shared).count_ones());
+    [(one, other), (other, one)].into_iter().all(|(electing, set)| {
+        let smallest = sizes.election(set.count_ones()).min(sizes.commit(set.count_ones()));
+        needed(electing, sizes.election(electing.count_ones())) + needed(set, smallest) > shared.count_ones()
+    })
 }
 
 #[cfg(test)]
@@ -127,11 +137,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlap_agrees_with_a_search_for_disjoint_majorities() {
-        let wins = |voters, nodes| Membership { voters, ..Membership::default() }.has_quorum(nodes);
-        for (one, other) in (1..32).flat_map(|one| (1..32).map(move |other| (one, other))) {
-            let can_split = (0..32).any(|side: u64| wins(one, side) && wins(other, !side));
-            assert_eq!(majorities_overlap(one, other), !can_split, "{one:b} and {other:b}");
+    fn overlap_agrees_with_a_search_for_disjoint_quorums() {
+        let majorities = QuorumSizes::default();
+        let of = |voters| Membership { voters, ..Membership::default() };
+        for sizes in [majorities, majorities.with(4, 3, 2).unwrap(), majorities.with(5, 5, 1).unwrap()] {
+            let splits = |electing, set| {
+                let decides = |nodes| sizes.elects(of(set), nodes) || sizes.commits(of(set), nodes);
+                (0..32).any(|side: u64| sizes.elects(of(electing), side) && decides(!side))
+            };
+            for (one, other) in (1..32).flat_map(|one| (1..32).map(move |other| (one, other))) {
+                let can_split = splits(one, other) || splits(other, one);
+                assert_eq!(quorums_overlap(&sizes, one, other), !can_split, "{one:b} and {other:b}");
+            }
         }
     }
 }
