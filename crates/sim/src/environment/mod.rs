@@ -72,6 +72,8 @@ pub(crate) struct Tally {
     pub commits: u64,
     /// The highest index that any node has applied.
     pub applied: Index,
+    /// When that index was first applied.
+    pub last_commit: Nanos,
     /// When the first leader was elected.
     pub first_leader: Option<Nanos>,
     /// When the last leader was elected.
@@ -103,8 +105,8 @@ pub(crate) struct Environment {
     pub keys: Keys,
     pub timing: Timing,
     pub sync_latency: Distribution,
-    /// Caches [`Environment::mean_round_trip`], which takes thousands of draws.
-    round_trip: OnceLock<Nanos>,
+    /// The mean latency of the slowest link and of a sync. Each takes a thousand draws.
+    means: OnceLock<(Nanos, Nanos)>,
     pub crash_leaves: CrashLeaves,
     pub checks: Checks,
     /// Whether the checks run.
@@ -152,7 +154,7 @@ impl Environment {
             keys: Keys::new(0),
             timing: Timing { election_timeout_min: 0, election_timeout_max: 0, heartbeat: 0 },
             sync_latency: Distribution::constant(0),
-            round_trip: OnceLock::new(),
+            means: OnceLock::new(),
             crash_leaves: CrashLeaves::Some,
             checks: Checks::new(),
             checked: true,
@@ -204,7 +206,7 @@ impl Environment {
         self.clients.reset(&plan.clients, plan.nodes, &self.keys);
         self.timing = plan.timing;
         self.sync_latency = plan.disk.sync.clone();
-        self.round_trip.take();
+        self.means.take();
         self.crash_leaves = plan.disk.crash_leaves;
         self.checks.reset(u32::from(plan.nodes));
         self.declare_read_modes(plan);
@@ -231,17 +233,18 @@ impl Environment {
 
     /// How long a message, a sync and the answer take on the slowest link, on average.
     pub(crate) fn mean_round_trip(&self) -> Nanos {
-        *self.round_trip.get_or_init(|| self.compute_round_trip())
-    }
-
-    fn compute_round_trip(&self) -> Nanos {
-        let latency = self.network.plans().map(|plan| mean(&plan.latency)).max().unwrap_or(0);
-        latency.saturating_mul(2).saturating_add(self.mean_sync())
+        let (latency, sync) = self.means();
+        latency.saturating_mul(2).saturating_add(sync)
     }
 
     /// How long a sync takes on average.
     pub(crate) fn mean_sync(&self) -> Nanos {
-        mean(&self.sync_latency)
+        self.means().1
+    }
+
+    fn means(&self) -> (Nanos, Nanos) {
+        let latency = || self.network.plans().map(|plan| mean(&plan.latency)).max().unwrap_or(0);
+        *self.means.get_or_init(|| (latency(), mean(&self.sync_latency)))
     }
 
     /// Adds a record about a node to the trace.
@@ -381,7 +384,7 @@ impl Environment {
         let Outcome { result, hash } = outcome;
         self.news |= Aspects::NUMBERS;
         if index > self.tally.applied {
-            self.tally.applied = index;
+            (self.tally.applied, self.tally.last_commit) = (index, self.now);
             self.tally.commits += u64::from(command.is_some());
             if self.checked {
                 self.checks.applies_first(at, index);

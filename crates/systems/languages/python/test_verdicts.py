@@ -56,6 +56,27 @@ class RepairsOnlyOnWrites(Raft):
         return [] if is_repair else super().entries_from(index)
 
 
+class SendsOneEntryPerHeartbeat(Raft):
+    """Is correct, but replicates far more slowly than busy clients write."""
+
+    is_due = False
+
+    def timer(self, timer: str | int) -> None:
+        self.is_due, self.options = True, {"entries_per_append": 1}
+        super().timer(timer)
+        self.is_due = False
+
+    def request(self, command: str, read_only: bool) -> None:
+        if self.role != "leader":
+            super().request(command, read_only)
+            return
+        self.replace_from(self.last_index() + 1, [Entry(self.term, command)])
+
+    def send_entries(self, peer: int) -> None:
+        if self.is_due:
+            super().send_entries(peer)
+
+
 class HeartbeatsAreNoOps(Raft):
     """Appends a no-op for every heartbeat, so followers never apply their whole logs."""
 
@@ -148,7 +169,7 @@ class UnknownPreVote(OwnPreVote):
 class HidesAcknowledgements(Raft):
     """Names the acknowledged index in a field of its own."""
 
-    def send(self, to: int, kind: str, **fields: Any) -> None:  # type: ignore[override]
+    def send(self, to: int, kind: str, **fields: Any) -> None:
         if "acknowledged" in fields:
             fields["stored"] = fields.pop("acknowledged")
         super().send(to, kind, **fields)
@@ -168,6 +189,13 @@ SCENARIOS: dict[str, dict[str, Any]] = {
     "behind": {"timeline": [ELECT, {"at": "50ms", "do": {"crash": {"node": "n3"}}, "for": "200ms"}, WRITE]},
     "restarted": {"timeline": [ELECT, WRITE, {"at": "500ms", "do": {"crash": {"node": "all"}}, "for": "10ms"}]},
     "overloaded": {"disk": {"sync": "20ms"}, "clients": [{"count": 1, "every": "4ms", "reads": 0, "timeout": "60s"}]},
+    "backlog": {
+        "run_for": "2s",
+        "clients": [{"count": 1, "every": "10ms", "reads": 0, "timeout": "60s"}],
+        "timeline": [ELECT, {"at": "1900ms", "do": {"crash": {"node": "all"}}, "for": "10ms"},
+                     {"at": "1920ms", "do": {"timeout": {"node": "n1"}}}],
+        "settle_within": "2m",
+    },
     "even": {"nodes": 4, "timeline": [ELECT, {"at": "50ms", "do": {"crash": {"node": ["n3", "n4"]}}}, WRITE]},
 }
 HALF = {"voters": 4, "election": 3, "commit": 2}
@@ -202,6 +230,7 @@ def check_recovery() -> None:
     for variant in ["Raft", "HeartbeatsAreNoOps", "Hibernates", "NoInitialEntry"]:
         check(variant, "run busy.json behind.json restarted.json --seeds 4", 0)
     check("Raft", "run overloaded.json --seeds 2", 0)
+    check("SendsOneEntryPerHeartbeat", "run backlog.json", 0, "a quorum was too far behind")
     check("WaitsBeforeElections", "run restarted.json", 3, "settle_within")
     check("WaitsBeforeElections", "run restarted.json", 0, project='settle_within = "2m"')
 

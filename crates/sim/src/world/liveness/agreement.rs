@@ -2,7 +2,7 @@
 
 use crate::replica::System;
 use crate::world::World;
-use crate::world::liveness::settle::Stage;
+use crate::world::liveness::stage::Stage;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, NodeId, Term};
 

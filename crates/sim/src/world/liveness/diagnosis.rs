@@ -8,7 +8,8 @@ use crate::text::{nodes_of, span};
 use crate::world::World;
 use crate::world::liveness::exchanges::Topic;
 use crate::world::liveness::health::node_list;
-use crate::world::liveness::settle::{End, Stage};
+use crate::world::liveness::settle::End;
+use crate::world::liveness::stage::Stage;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::observe::Observe;
@@ -69,6 +70,13 @@ impl<S: System> World<S> {
         };
         match (stage, self.is_committing()) {
             (Some(Stage::Loaded), _) => format!("leader {leader} commits nothing while clients keep writing"),
+            (Some(Stage::Idle), false) if self.environment.tally.last_commit > self.last_part() => {
+                let look = &self.environment.looks[leader.slot()];
+                format!(
+                    "idle leader {leader} is still committing ({} of {} entries)",
+                    look.commit_index, look.last_index
+                )
+            }
             (Some(Stage::Idle), false) => format!("idle leader {leader} does not commit its last entries"),
             (Some(Stage::Idle), true) => format!("leader {leader} is idle but {lag}"),
             (_, false) => format!("leader {leader} does not complete new requests"),
@@ -76,13 +84,18 @@ impl<S: System> World<S> {
         }
     }
 
+    /// When the last part of the stage began.
+    fn last_part(&self) -> Nanos {
+        let (now, began) = (self.environment.now, self.settle.map_or(0, |settle| settle.began.time));
+        now - (now - began) / PARTS
+    }
+
     /// What is stuck. Each node that is stuck in another way has a cause of its own, so that one hides no other.
     pub(crate) fn stall_causes(&self) -> Vec<String> {
         if let Some(failure) = &self.probes.failure {
             return vec![failure.cause.clone()];
         }
-        let (now, began) = (self.environment.now, self.settle.map_or(0, |settle| settle.began.time));
-        let since = now - (now - began) / PARTS;
+        let since = self.last_part();
         let one = |text: &str| vec![text.to_owned()];
         if self.healthy() & !self.live() != 0 {
             return one("node halts without a fault");
@@ -91,8 +104,12 @@ impl<S: System> World<S> {
             return one("leaders keep changing");
         }
         let Some(leader) = self.leader() else { return vec![self.election_cause(since)] };
+        let end = |node: NodeId| self.environment.looks[node.slot()].last_index;
+        let behind = self.must_follow(leader) & self.node_set(|node| end(node) < end(leader));
         let stuck = match self.is_committing() {
             true => self.lagging(leader),
+            // While commits continue, what the next one waits for is an accident of timing.
+            false if self.environment.tally.last_commit > since && behind != 0 => behind,
             false => match self.commit_obstacle(leader) {
                 Ok(followers) => followers,
                 Err(cause) => return one(cause),
@@ -129,14 +146,20 @@ impl<S: System> World<S> {
         }
     }
 
+    /// The first uncommitted entry of the leader's own term.
+    pub(super) fn next_to_commit(&self, leader: NodeId) -> Option<Index> {
+        let look = &self.environment.looks[leader.slot()];
+        (look.commit_index + 1..=look.last_index)
+            .find(|index| self.term_at(leader, *index) == Some(look.term))
+    }
+
     /// The followers whose logs keep `leader` from committing, or else what is wrong with the leader itself.
-    fn commit_obstacle(&self, leader: NodeId) -> Result<u64, &'static str> {
+    pub(super) fn commit_obstacle(&self, leader: NodeId) -> Result<u64, &'static str> {
         let look = &self.environment.looks[leader.slot()];
         if look.last_applied < look.commit_index {
             return Err("leader does not apply committed entries");
         }
-        let own = |index: &Index| self.term_at(leader, *index) == Some(look.term);
-        let Some(next) = (look.commit_index + 1..=look.last_index).find(own) else {
+        let Some(next) = self.next_to_commit(leader) else {
             return Err("leader does not append writes, or does not answer them");
         };
         let followers = self.must_follow(leader);

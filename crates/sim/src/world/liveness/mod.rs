@@ -10,6 +10,7 @@ pub(crate) mod livelock;
 pub(crate) mod probes;
 pub(crate) mod quorum;
 pub(crate) mod settle;
+mod stage;
 pub mod stall;
 pub(crate) mod step_down;
 pub(crate) mod storm;

@@ -33,6 +33,7 @@ use crate::world::faults::Standing;
 use crate::world::faults::targets::draw_some;
 use crate::world::liveness::agreement::LastCommand;
 use crate::world::liveness::exchanges::Exchanges;
+use crate::world::liveness::stage::Stage;
 use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
 
 /// How many times the longest election timeout each stage may take.
@@ -78,22 +79,6 @@ pub(crate) struct Settle {
     pub(super) stage: Stage,
     /// How the phase has ended, if it has.
     pub end: Option<End>,
-}
-
-/// The stages of the settle phase.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Stage {
-    /// Faults have ended, and the scenario's clients still run.
-    #[default]
-    Loaded,
-    /// The clients have stopped.
-    Idle,
-    /// The simulator has sent its first write.
-    Recovered,
-    /// The leader or a minority was crashed.
-    Crashed,
-    /// All nodes have come back.
-    Complete,
 }
 
 /// How the settle phase ends.

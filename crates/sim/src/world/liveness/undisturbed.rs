@@ -11,9 +11,10 @@ use crate::replica::System;
 use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::liveness::exchanges::Topic;
-use crate::world::liveness::settle::{Settle, Stage};
+use crate::world::liveness::settle::Settle;
+use crate::world::liveness::stage::Stage;
 use whitewater_check::observe::Role;
-use whitewater_check::types::{Index, Nanos};
+use whitewater_check::types::{Index, Nanos, Term};
 
 /// For how many maximum election timeouts the effects of the last faults may linger.
 const GRACE: Nanos = 2;
@@ -26,8 +27,12 @@ const SILENCE: Nanos = 3;
 /// only after a request.
 const IDLE_ELECTION: Nanos = 4;
 
-/// A node is severely overloaded if it needs this many maximum election timeouts for the work that is queued.
-const SEVERE_OVERLOAD: Nanos = 4;
+/// The load ends if a quorum needs more than this many maximum election timeouts for the entries that precede the
+/// next commit. Each entry that the clients add meanwhile would take as long again.
+const SLOW_CATCH_UP: u64 = 8;
+
+/// The idle stage is omitted if a node needs more than this many maximum election timeouts for its queued work.
+const LONG_QUEUE: Nanos = 40;
 
 /// The stage under load may have this many events, or as many as the run had before it.
 const MAX_EVENTS: u64 = 200_000;
@@ -43,8 +48,12 @@ pub(crate) struct Undisturbed {
     /// Whether a write has reached a leader, or a cluster without one, and when the last one did.
     has_writes: bool,
     last_write: Nanos,
+    /// The result of `queued_work` at the previous poll.
+    queued: Option<Nanos>,
     /// Whether a node was found with a heartbeat interval or more of queued work.
     was_overloaded: bool,
+    /// The result of `missing_entries` at the previous poll.
+    missing: Option<(Term, u64)>,
     /// The leader's last index at the previous poll.
     leader_log: Index,
     /// Why a stage could not be decided.
@@ -64,6 +73,10 @@ impl<S: System> World<S> {
     }
 
     pub(super) fn begin_idle_stage(&mut self) {
+        // Such a leader would handle thousands of stale replies at one instant, which looks like a message storm.
+        if self.queued_work() > self.timeouts(LONG_QUEUE) {
+            return self.skip_stage("the cluster was too overloaded to become idle");
+        }
         self.environment.clients.close();
         self.begin_stage(Stage::Idle, None);
         self.poll_stage_after(self.plan.timing.election_timeout_max);
@@ -120,19 +133,40 @@ impl<S: System> World<S> {
     }
 
     fn poll_loaded_stage(&mut self, is_calm: bool, is_late: bool) {
-        let queued = if is_calm { self.queued_work() } else { 0 };
-        self.undisturbed.was_overloaded |= queued >= self.plan.timing.heartbeat;
-        // A mild overload may pass. A severe one only builds a backlog that the next stage must drain.
-        let is_hopeless = queued >= self.timeouts(SEVERE_OVERLOAD) || self.has_too_many_events();
+        let queued = self.queued_work();
+        let before = self.undisturbed.queued.replace(queued).unwrap_or(Nanos::MAX);
+        self.undisturbed.was_overloaded |= is_calm && queued >= self.plan.timing.heartbeat;
+        // A queue that a fault left behind drains. A long one that grows only adds to the work of the next stage.
+        let is_hopeless = queued > before.max(self.timeouts(1)) || self.has_too_many_events();
         let has_no_load = self.environment.now - self.undisturbed.last_write > self.timeouts(SILENCE);
         if is_hopeless || is_late && self.undisturbed.was_overloaded {
             self.undisturbed.undecided = Some("the cluster was overloaded, and committed nothing under load");
+            self.begin_idle_stage();
+        } else if is_calm && self.catches_up_slowly() {
+            self.undisturbed.undecided = Some("a quorum was too far behind to commit under load");
             self.begin_idle_stage();
         } else if has_no_load || is_late && !self.undisturbed.has_writes {
             self.replace_stage(Self::begin_idle_stage);
         } else {
             self.continue_stage(is_late);
         }
+    }
+
+    /// Returns true if the followers that the next commit needs have gained entries since the last call, but too few.
+    fn catches_up_slowly(&mut self) -> bool {
+        let missing = self.missing_entries();
+        let before = std::mem::replace(&mut self.undisturbed.missing, missing);
+        missing.zip(before).is_some_and(|((term, left), (earlier_term, earlier))| {
+            term == earlier_term && left < earlier && left / (earlier - left) > SLOW_CATCH_UP
+        })
+    }
+
+    /// The leader's term, and how many entries its followers lack in all before the next one that it can commit.
+    fn missing_entries(&self) -> Option<(Term, u64)> {
+        let (leader, term) = self.leader_and_term()?;
+        let (next, followers) = (self.next_to_commit(leader)?, self.commit_obstacle(leader).ok()?);
+        let ends = nodes_of(followers).map(|node| self.environment.looks[node.slot()].last_index);
+        Some((term, ends.map(|end| next.saturating_sub(end)).sum()))
     }
 
     fn poll_idle_stage(&mut self, began: Nanos, is_late: bool) {
@@ -182,7 +216,9 @@ impl<S: System> World<S> {
         }
         self.undisturbed.leader_log =
             self.leader().map_or(0, |leader| self.environment.looks[leader.slot()].last_index);
-        self.poll_stage_after(self.plan.timing.election_timeout_max);
+        // An overload should be noticed before it has built a long backlog.
+        let is_early = self.stage() == Some(Stage::Loaded) && !self.has_lasted(GRACE);
+        self.poll_stage_after(if is_early { self.plan.timing.heartbeat } else { self.timeouts(1) });
     }
 
     fn skip_stage(&mut self, reason: &'static str) {
