@@ -185,7 +185,6 @@ impl Slice<'_> {
     }
 
     /// A node changed the configuration too early, or used the wrong one.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "only these events involve a snapshot")]
     fn membership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
         use Statement::{ChangedMembers, HadCommittedOnly, HadNothingOfItsTerm, KnewMembers};
         use Statement::{Leads, ReturnsToMembers, Stood, UsesMembers};
@@ -238,15 +237,7 @@ impl Slice<'_> {
             (_, ReturnsToMembers { members, from, index }) => {
                 self.ask(Claim::Holds(node, index, moment));
                 let frame = self.film.frame(node, moment);
-                let snapshot =
-                    self.film.tape().of_step(at.step).find_map(|(_, record)| match record.event() {
-                        TraceEvent::Restored { last_index, .. } => Some(("restoring", last_index)),
-                        TraceEvent::WroteSnapshot { last_index, .. } => Some(("writing", last_index)),
-                        _ => None,
-                    });
-                let after =
-                    snapshot.map(|(verb, index)| format!(" after {verb} a snapshot at index {index}"));
-                let after = after.unwrap_or_default();
+                let after = self.after_snapshot(at);
                 (
                     Topic::Other,
                     format!(
@@ -260,6 +251,17 @@ impl Slice<'_> {
             }
             _ => return None,
         })
+    }
+
+    /// A phrase for the snapshot that a step restored or wrote, if any.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only these events involve a snapshot")]
+    fn after_snapshot(&self, at: At) -> String {
+        let snapshot = self.film.tape().of_step(at.step).find_map(|(_, record)| match record.event() {
+            TraceEvent::Restored { last_index, .. } => Some(("restoring", last_index)),
+            TraceEvent::WroteSnapshot { last_index, .. } => Some(("writing", last_index)),
+            _ => None,
+        });
+        snapshot.map(|(verb, index)| format!(" after {verb} a snapshot at index {index}")).unwrap_or_default()
     }
 
     /// Describes the use of a configuration that is not in the log, and explains how its entry was removed.

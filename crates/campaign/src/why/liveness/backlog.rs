@@ -75,9 +75,11 @@ impl Slice<'_> {
         let arrivals = self.records(film.noted(from), film.noted(to)).filter(|(_, it)| {
             (it.node, it.peer) == (follower, leader) && matches!(it.what, What::Received(_))
         });
-        let sizes = arrivals.filter_map(|(_, it)| match it.event().payload()? {
-            Payload::AppendEntries { entries: entries @ 1.., .. } => Some(u64::from(entries)),
-            _ => None,
+        let sizes = arrivals.filter_map(|(_, it)| {
+            let Payload::AppendEntries { entries: entries @ 1.., .. } = it.event().payload()? else {
+                return None;
+            };
+            Some(u64::from(entries))
         });
         let (batches, largest) =
             sizes.fold((0, 0), |(batches, largest), size| (batches + 1, size.max(largest)));
@@ -90,8 +92,12 @@ impl Slice<'_> {
         {
             return;
         }
+        // Once the clients have stopped, even a slow follower gains on the leader.
+        let idle = film.reel(leader).since(to, |it| it.last_index == last(leader, to)).unwrap_or(to);
+        let trend =
+            if self.elapsed(idle, to) > self.elapsed(from, to) / 4 { "" } else { " and falling back" };
         let text = format!(
-            "{follower} is {} behind {leader} and falling back: in {} it gained {} from {batches} AppendEntries \
+            "{follower} is {} behind {leader}{trend}: in {} it gained {} from {batches} AppendEntries \
              of at most {}, while {leader} appended {}",
             count(behind, "entry", "entries"),
             millis(self.elapsed(from, to)),

@@ -255,7 +255,6 @@ impl Slice<'_> {
     }
 
     /// Shows the last faults, restarts, administrative requests and new leaders in a period.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "only these records are key events")]
     fn key_events(&mut self, weight: u8, (from, to): Period) {
         let mut shown = 0;
         for (place, record) in self.records(from, to).rev() {

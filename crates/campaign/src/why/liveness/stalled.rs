@@ -359,7 +359,8 @@ impl Slice<'_> {
             }
             self.sends_snapshot(leader, peer);
             let answer = said.map_or(String::new(), |(_, said)| match said.granted() {
-                Some(true) if self.tells_acknowledgements() => {
+                // The reply to a heartbeat may acknowledge nothing.
+                Some(true) if self.tells_acknowledgements() && said.event().log_index() > 0 => {
                     format!(" and it last acked index {}", said.event().log_index())
                 }
                 Some(_) | None => String::new(),
