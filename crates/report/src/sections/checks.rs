@@ -74,7 +74,9 @@ fn description(check: Check) -> (&'static str, &'static str) {
 /// Says that a check never ran, and what it needs.
 pub(crate) fn not_run(check: Check) -> String {
     let (what, input) = description(check);
-    format!("{what} ({}); this check needs {input}", check.property().name())
+    // Three properties read the same field of a vote.
+    let others = if check == Check::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
+    format!("{what} ({}{others}); this check needs {input}", check.property().name())
 }
 
 /// One sentence for each check that applies to every Raft, and that these runs gave no input.

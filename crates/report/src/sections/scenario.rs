@@ -6,13 +6,13 @@ use crate::sections::measures;
 use crate::sections::scenario_line::{Columns, counters, has_failed};
 use crate::sections::totals::faults;
 use crate::subject::Subject;
-use crate::text::format::grouped;
+use crate::text::format::{counted, grouped};
 use crate::text::styled::{Page, Style, listed};
 use crate::timeline::text::{LogSource, trace_page};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::{Standing, Summary};
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::{Measured, Verdict};
+use whitewater_sim::verdict::{Measured, PROBE_OMITTED, Verdict};
 
 /// How much is shown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,6 +98,11 @@ fn trace(subject: &Subject, verdict: &Verdict, shown: Shown, logs: LogSource<'_>
     }
 }
 
+fn label(what: &str) -> String {
+    // A verdict lists an omitted probe among its expectations, although no scenario expects one.
+    format!("{}{}", if what == PROBE_OMITTED { "" } else { "expect " }, Measured::title_of(what))
+}
+
 /// The expectations with their results, the properties that could not be observed or are waived, and the digest.
 fn expected(subject: &Subject, summary: &Summary) -> Page {
     let mut page = Page::new();
@@ -108,13 +113,20 @@ fn expected(subject: &Subject, summary: &Summary) -> Page {
             let alone =
                 !expected.over_seeds || bounds.contains_key(&place) || subject.scenario.judges_single_run();
             let remark = if alone { "" } else { " (needs more seeds)" };
-            line(format!("expect {}: {}{remark}", Measured::title_of(&expected.what), expected.measured));
+            line(format!("{}: {}{remark}", label(&expected.what), expected.measured));
         }),
         None => summary.expectations.iter().for_each(|((place, what), fared)| match bounds.get(place) {
             Some(bound) => line(format!("expect {what}: {}", bound.measured)),
+            None if what == PROBE_OMITTED => {
+                line(format!(
+                    "{} in {}; `run --seed N` gives the reason",
+                    label(what),
+                    counted(fared.met, "run")
+                ));
+            }
             None => {
                 let (met, all) = (grouped(fared.met), grouped(fared.met + fared.unmet));
-                line(format!("expect {}: met in {met} of {all}", Measured::title_of(what)));
+                line(format!("{}: met in {met} of {all}", label(what)));
             }
         }),
     }

@@ -48,6 +48,7 @@ fn updated(text: &str, counts: &CauseCounts, budget: u64) -> Result<(String, Vec
     let bare = text.trim_start_matches('\u{feff}');
     let mut document: DocumentMut =
         bare.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
+    let inline_comments = comments_of_inline_list(&document);
     let mut entries = match document.remove(KEY).map(Item::into_array_of_tables) {
         Some(Ok(entries)) => entries,
         None => ArrayOfTables::new(),
@@ -59,6 +60,7 @@ fn updated(text: &str, counts: &CauseCounts, budget: u64) -> Result<(String, Vec
     let superseded: BTreeSet<&Cause> = counts.replaces.values().flatten().collect();
     let (mut reasons, mut changes) = (BTreeMap::new(), Vec::new());
     let occurred = missing.clone();
+    let is_appended = entries.iter().all(|entry| entry.position().is_none());
     for entry in entries.iter_mut() {
         let Some(cause) = cause_of(entry) else { continue };
         missing.remove(&cause);
@@ -85,10 +87,30 @@ fn updated(text: &str, counts: &CauseCounts, budget: u64) -> Result<(String, Vec
         entries.push(entry);
         changes.push(format!("added {cause} ({})", counted(runs, "run")));
     }
+    // The comments at the end of the file belong to the table above them.
+    if let Some(first) = entries.get_mut(0).filter(|_| is_appended) {
+        let trailing = document.trailing().as_str().unwrap_or_default();
+        first.decor_mut().set_prefix(format!("{trailing}\n{inline_comments}"));
+        document.set_trailing("");
+    }
     document.insert(KEY, Item::ArrayOfTables(entries));
     let new = document.to_string().replace("\r\n", "\n");
     let new = if bare.contains("\r\n") { new.replace('\n', "\r\n") } else { new };
     Ok((format!("{}{new}", &text[..text.len() - bare.len()]), changes))
+}
+
+/// The comments in and around a list written as `known_failure = [...]`, which has no place for them as tables.
+fn comments_of_inline_list(document: &DocumentMut) -> String {
+    let Some((key, Item::Value(Value::Array(list)))) = document.get_key_value(KEY) else {
+        return String::new();
+    };
+    let inner = list.iter().flat_map(|entry| [entry.decor().prefix(), entry.decor().suffix()]);
+    let texts = [key.leaf_decor().prefix()]
+        .into_iter()
+        .chain(inner)
+        .chain([Some(list.trailing()), list.decor().suffix()]);
+    let lines = texts.filter_map(|text| text?.as_str()).flat_map(str::lines).map(str::trim);
+    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
 }
 
 fn cause_of(entry: &Table) -> Option<Cause> {
@@ -136,6 +158,17 @@ mod tests {
             text.replace("runs = 1", "runs = 4").replace("\n[options]", added).replace('\n', "\r\n")
         );
         assert_eq!(changes, ["updated progress: a (4 runs)", "added progress: say \"b\" (2 runs)"]);
+    }
+
+    #[test]
+    fn comments_of_an_inline_list_and_of_the_last_table_stay_above_the_entries() {
+        let text = "# one\nknown_failure = [\n  # two\n  { property = 'progress', cause = 'a', reason = 'r' }, # three\n]\n\
+                    [options]\n# pre_vote = 1\n";
+        let (new, _) = updated(text, &counts(&[]), 7).unwrap();
+        assert!(
+            new.contains("[options]\n# pre_vote = 1\n\n# one\n# two\n# three\n[[known_failure]]\n"),
+            "{new}"
+        );
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::text::format::{counted, grouped, printable};
 use crate::text::styled::Page;
 use whitewater_check::exemptions::{Frequency, KnownFailure};
 
-/// Every required scenario runs at least once, so a smaller budget gives about as many runs as this one.
+/// Every required scenario runs at least once, so below this budget the number of runs shrinks by less than the budget.
 const MIN_BUDGET: u64 = 900_000;
 
 /// The most runs that may match an entry in a suite with this budget.
@@ -21,7 +21,8 @@ const MIN_BUDGET: u64 = 900_000;
 pub(super) fn limit(recorded: Frequency, budget: u64) -> u64 {
     /// Counts are in thousandths of a run.
     const UNIT: u128 = 1_000;
-    let (now, then) = (u128::from(budget.max(MIN_BUDGET)), u128::from(recorded.budget.max(MIN_BUDGET)));
+    let (now, then) = (budget.max(MIN_BUDGET.min(recorded.budget)), recorded.budget.max(1));
+    let (now, then) = (u128::from(now), u128::from(then));
     let scaled = |count: u128| count.saturating_mul(now) / then;
     let expected = scaled(u128::from(recorded.runs) * UNIT);
     // A failure that the recorded suite missed may still occur a few times in a much larger one.
@@ -89,6 +90,8 @@ mod tests {
             (1, ci, default, 3),
             (30, ci, 1_000, 10),
             (3, default, ci, 86),
+            (12, 30_000, 30_000, 28),
+            (12, 30_000, default, 678),
             (4_000, ci, ci, 5_000),
             (u64::MAX, 1, u64::MAX, u64::MAX),
         ] {
