@@ -126,7 +126,8 @@ func (e *Effects) Send(message Message) {
 	case InstallSnapshot:
 		out.number("prev_log_index", message.PrevLogIndex)
 	default:
-		if strings.HasSuffix(string(message.Kind), "eply") {
+		// Replies to PreVote also go by names such as RequestPreVoteResponse and MsgPreVoteResp.
+		if kind := string(message.Kind); strings.HasSuffix(kind, "eply") || strings.Contains(kind, "VoteRes") {
 			out.truth("granted", message.Granted)
 		}
 		if message.Granted && message.Acknowledged > 0 {

@@ -105,6 +105,9 @@ func TestEffects(t *testing.T) {
 		`{"send":{"to":3,"kind":"append_entries_reply","term":2,"granted":true,"acknowledged":4,"message":{"a":1}}}`: func(do *Effects) {
 			do.Send(Message{To: 3, Kind: AppendEntriesReply, Term: 2, Granted: true, Acknowledged: 4, Body: []byte(`{"a":1}`)})
 		},
+		`{"send":{"to":3,"kind":"RequestPreVoteResponse","term":2,"granted":true,"message":null}}`: func(do *Effects) {
+			do.Send(Message{To: 3, Kind: "RequestPreVoteResponse", Term: 2, Granted: true})
+		},
 	} {
 		node := &recorder{state: State{Term: 4, CommitIndex: 8, LastApplied: 8}, do: func(_ *recorder, effects *Effects) { do(effects) }}
 		expect(t, answers(t, node, start, timer)[1], `{"effects":[`+want+`]}`)
