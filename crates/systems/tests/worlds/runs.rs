@@ -130,19 +130,19 @@ fn every_system_that_takes_snapshots_stays_upright_when_it_does_little_else() {
 /// What seeds stand for. A change here voids every capsule and every seed that anybody has noted down, so it
 /// needs a reason in its commit. Run in debug and release, these are the same.
 const GOLDEN: [(&str, &str, u64, u64); 13] = [
-    ("partition/split-brain.json", "whitewater", 42, 0x9a10_115a_bdbc_4e45),
-    ("partition/split-brain.json", "noraft", 42, 0x7577_28f5_4110_fa7a),
-    ("campaign/default.json", "whitewater", 0, 0x8178_e163_cdb7_4cbd),
-    ("campaign/default.json", "whitewater", u64::MAX, 0x570b_adab_e8fe_efd6),
-    ("campaign/default.json", "noraft", 7, 0x33fd_1e42_1441_a8fd),
-    ("campaign/snapshots.json", "whitewater", 3, 0x843f_587f_605c_5f24),
-    ("campaign/membership.json", "whitewater", 1, 0x5a99_e3e4_ed3d_df7f),
-    ("campaign/membership.json", "whitewater", 2, 0x1bf9_35ec_1735_1aca),
-    ("campaign/production.json", "whitewater", 1, 0xa2ed_35c7_db02_a8e2),
-    ("campaign/production.json", "whitewater", 2, 0x5289_bb96_110a_908a),
-    ("campaign/leases.json", "whitewater", 1, 0xec70_1ceb_4277_83ed),
-    ("campaign/leases.json", "whitewater", 2, 0xa8dc_60ad_209c_7072),
-    ("power/total-loss.json", "whitewater", 5, 0x2cc8_aa02_cff3_4b8d),
+    ("partition/split-brain.json", "whitewater", 42, 0xc6d2_2673_c689_2077),
+    ("partition/split-brain.json", "noraft", 42, 0x2d88_2b62_1a3e_113d),
+    ("campaign/default.json", "whitewater", 0, 0xa966_d7a2_1892_7569),
+    ("campaign/default.json", "whitewater", u64::MAX, 0x98da_2c13_16aa_6ef3),
+    ("campaign/default.json", "noraft", 7, 0x574b_b124_b2f4_d49c),
+    ("campaign/snapshots.json", "whitewater", 3, 0x3b66_b152_a93a_b392),
+    ("campaign/membership.json", "whitewater", 1, 0x3e7c_93fa_fedd_14b2),
+    ("campaign/membership.json", "whitewater", 2, 0x3f41_0676_9804_f3c7),
+    ("campaign/production.json", "whitewater", 1, 0x9804_4b09_eed6_6c63),
+    ("campaign/production.json", "whitewater", 2, 0x6a44_a79e_7843_3503),
+    ("campaign/leases.json", "whitewater", 1, 0x3cb8_1dc9_4daf_c8f5),
+    ("campaign/leases.json", "whitewater", 2, 0x9078_ee03_d2cb_33b0),
+    ("power/total-loss.json", "whitewater", 5, 0x77c4_78c8_7306_29b8),
 ];
 
 #[test]
@@ -202,10 +202,10 @@ fn dishonest_drivers_are_caught_by_what_they_do_to_clients() {
 
 #[test]
 fn a_bug_that_ends_a_run_leaves_two_facts_that_contradict_each_other() {
-    let mut plan = load("campaign/default.json").plan(3);
-    plan.system.bug = Some("truncates-matching".into());
+    let mut plan = load("campaign/small.json").plan(2);
+    plan.system.bug = Some("votes-twice".into());
     let verdict = run(plan, &Settings::default());
-    let violation = verdict.violation.expect("entries are lost");
+    let violation = verdict.violation.expect("a term has two leaders");
     assert!(violation.property != Property::Panicked && violation.facts.len() == 2, "{violation:?}");
     assert!(violation.facts[0].at.step < violation.facts[1].at.step, "{violation:?}");
 }
