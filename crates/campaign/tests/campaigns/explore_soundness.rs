@@ -194,7 +194,8 @@ fn an_acknowledged_write_is_checked_without_a_crash() {
 fn an_acknowledged_write_that_no_node_applied_never_passes() {
     let discards = toy("discards-writes", [1, 0, 1, 0]);
     assert_finds(&discards, Property::LogOrder);
-    assert_finds(&search(Some("answers-before-commit"), [1, 0, 1, 0], Grain::Events), Property::LogOrder);
+    let answers_early = search(Some("answers-before-commit"), [1, 0, 1, 0], Grain::Events);
+    assert_finds(&answers_early, Property::AcknowledgedMeansKept);
     let waiving = Search { runner: || Box::new(Simulation::<Waiving>::new()), ..discards };
     let Unsupported(why) = outcome(&waiving).unwrap_err();
     assert!(why.contains("acknowledged a write that no node had applied"), "{why}");

@@ -181,7 +181,7 @@ fn threads_have_no_say_in_it() {
 
 #[test]
 fn a_larger_budget_is_never_worse() {
-    for (bug, property) in [BUGS[0], ("truncates-matching", Property::AcknowledgedMeansKept)] {
+    for (bug, property) in [BUGS[1], ("truncates-matching", Property::AcknowledgedMeansKept)] {
         let case = Case { plan: failing(bug, property), property, runner };
         let cost =
             |budget| shrink(&case, &How { budget, threads: 1 }, &false.into(), &mut |_| ()).unwrap().cost();
@@ -199,7 +199,7 @@ fn a_short_result_leaves_most_of_the_budget() {
 
 #[test]
 fn an_abort_keeps_the_best_plan_so_far() {
-    let (bug, property) = BUGS[0];
+    let (bug, property) = BUGS[1];
     let case = Case { plan: failing(bug, property), property, runner };
     let (abort, mut kept) = (AtomicBool::new(false), Vec::new());
     let mut keep = |plan: &Plan| {

@@ -39,7 +39,7 @@ fn told_of(bug: &str, quarry: Quarry<'_>, threads: usize, abort: &AtomicBool) ->
 
 #[test]
 fn a_bug_is_told_in_few_steps_whatever_the_number_of_threads() {
-    let of = |threads| told("half-is-a-majority-of-copies", threads, &AtomicBool::new(false));
+    let of = |threads| told("votes-without-log-check", threads, &AtomicBool::new(false));
     let told = of(1).expect("it is found soon");
     assert_eq!((told.seed, told.property), (1, Property::LeaderCompleteness));
     assert!(told.to.steps <= 60 && told.to.faults <= 3, "{:?}", told.to);

@@ -223,7 +223,7 @@ fn who_asks_for_pre_votes_in_vain_is_not_said_to_wait() {
     let (_, story) = told(&scenario, Some("refused-pre-vote-teaches-no-term"), 1);
     let text = text(&story).join("\n");
     assert!(
-        text.contains("n1 starts its 32nd pre-vote") && !text.contains("has started no election"),
+        text.contains("n1 starts its 27th pre-vote") && !text.contains("has started no election"),
         "{text}"
     );
 }

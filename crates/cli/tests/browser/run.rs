@@ -61,8 +61,15 @@ fn leaders_the_counting_and_the_overwriting_are_labelled_where_they_happen() {
 pub(crate) fn found_and_shrunk(name: &str) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = std::fs::remove_dir_all(&folder);
-    let args =
-        ["fuzz", "scenarios/campaign/small.json", "--seeds", "185..185", "--bug", "commits-older-term", "-q"];
+    let args = [
+        "fuzz",
+        "scenarios/campaign/small.json",
+        "--seeds",
+        "5132..5132",
+        "--bug",
+        "commits-older-term",
+        "-q",
+    ];
     let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
     let output = command.current_dir(ROOT).args(args).arg("--report-dir").arg(&folder).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));

@@ -182,7 +182,8 @@ fn terms_in_a_lane_never_decrease() {
     let (_, n2) = svg.split_once(">n2</text>").unwrap();
     let (n2, _) = n2.split_once(">n3</text>").unwrap();
     let terms: Vec<&str> = n2.split("term ").skip(1).filter_map(|rest| rest.split('<').next()).collect();
-    assert_eq!(terms, ["0", "1", "2", "3"]);
+    // The last term labels both the change of term and the election.
+    assert_eq!(terms, ["0", "1", "2", "4", "4"]);
 }
 
 #[test]

@@ -18,7 +18,8 @@ const SEEDS: u64 = 300;
 /// The leader and the lagging nodes that a liveness failure names.
 fn leader_and_laggards(text: &str) -> Option<(u8, Vec<u8>)> {
     let node = |name: &str| name.strip_prefix('n')?.parse::<u8>().ok()?.checked_sub(1);
-    let (leader, rest) = text.split_once(": leader ")?.1.split_once(" completes new requests but ")?;
+    let (leader, rest) = text.split_once(": leader ")?.1.split_once(' ')?;
+    let rest = rest.strip_prefix("completes new requests but ").or(rest.strip_prefix("is idle but "))?;
     let laggards = rest.split_once(" did not catch up")?.0.trim_matches(['{', '}']);
     Some((node(leader)?, laggards.split(", ").map(node).collect::<Option<_>>()?))
 }

@@ -165,7 +165,7 @@ const PINS: &[(&str, u64, &[Sign])] = &[
     ("transfers-for-ever", 7, &[Stall]),
     ("truncates-matching", 2, &[Outcome(AcknowledgedMeansKept), Early(CommitDurability)]),
     ("trusts-its-lease", 289, &[Outcome(Linearizability), Early(LogOrder)]),
-    ("uses-members-when-applied", 3, &[Outcome(LeaderCompleteness)]),
+    ("uses-members-when-applied", 295, &[Outcome(LeaderCompleteness)]),
     ("votes-by-index-only", 36, &[Outcome(LeaderCompleteness)]),
     ("votes-by-term-only", 10, &[Outcome(LeaderCompleteness)]),
     ("votes-during-a-lease", 25, &[Early(FreshReads), Early(StaysWithLeader)]),

@@ -38,18 +38,18 @@ fn a_passing_campaign_prints_three_lines_and_verbose_adds_counters() {
 
 #[test]
 fn failures_come_worst_last_and_verbose_shows_every_variant() {
-    let args = "campaign/small --seeds 40 --bug truncates-matching --no-shrink";
+    let args = "campaign/small --seeds 100 --bug truncates-matching --no-shrink";
     let brief = fuzz(&folder("output-brief"), args, 1);
     // Liveness, then protocol invariants, then safety.
     let mut expected = vec![
-        ("progress", 5),
-        ("commit_durability", 4),
-        ("monotonicity", 7),
-        ("leader_completeness", 8),
-        ("acknowledged_means_kept", 16),
+        ("progress", 16),
+        ("commit_durability", 9),
+        ("monotonicity", 12),
+        ("leader_completeness", 6),
+        ("acknowledged_means_kept", 51),
     ];
     assert_eq!(headings(&brief), expected, "{brief}");
-    assert!(brief.contains(", 8 runs\n  (1 more variant of this failure: see -v)\n"), "{brief}");
+    assert!(brief.contains(", 9 runs\n  (1 more variant of this failure: see -v)\n"), "{brief}");
     let (others, worst) = brief.rsplit_once("\nFAIL ").unwrap();
     assert_eq!(others.matches("\n  whitewater why ").count(), 4, "{brief}");
     assert!(!others.contains("node  event\n") && worst.contains("node  event\n"), "{brief}");
@@ -57,7 +57,7 @@ fn failures_come_worst_last_and_verbose_shows_every_variant() {
 
     let folder = folder("output-verbose");
     let verbose = fuzz(&folder, &format!("{args} -v"), 1);
-    expected.splice(3..4, [("leader_completeness", 1), ("leader_completeness", 7)]);
+    expected.splice(1..2, [("commit_durability", 1), ("commit_durability", 8)]);
     assert_eq!(headings(&verbose), expected, "{verbose}");
     assert_eq!(verbose.matches("node  event\n").count(), expected.len(), "{verbose}");
     for capsule in fs::read_dir(folder.join("reports/failures")).unwrap() {

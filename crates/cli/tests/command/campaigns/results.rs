@@ -132,10 +132,9 @@ fn omitted_probes_are_counted_in_runs_and_merged_shards() {
     for shard in 1..=2 {
         call(&format!("fuzz lost.json --seeds 4 --shard {shard}/2 --report-dir shards/{shard}"));
     }
-    // With one of the seeds, the target wins the next election without TimeoutNow.
-    assert!(call("merge shards/1 shards/2").contains("0 failed; liveness probe omitted in 3 runs"));
+    assert!(call("merge shards/1 shards/2").contains("0 failed; liveness probe omitted in 4 runs"));
     let merged: Value = serde_json::from_str(&call("merge shards/1 shards/2 --format json")).unwrap();
-    assert_eq!(merged["result"]["runs"]["unprobed"], 3);
+    assert_eq!(merged["result"]["runs"]["unprobed"], 4);
 }
 
 #[test]

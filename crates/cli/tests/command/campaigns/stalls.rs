@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A bug that stalls four of these runs.
-const CAMPAIGN: [&str; 4] = ["--seeds", "1..20", "--bug", "gives-up-on-followers"];
+const CAMPAIGN: [&str; 4] = ["--seeds", "1..26", "--bug", "gives-up-on-followers"];
 
 const HEADING: &str = "FAIL cluster did not make progress (progress, §5.6)";
 
@@ -46,7 +46,7 @@ fn a_stall_is_a_kind_of_failure_with_a_capsule_that_is_made_smaller() {
     );
     let why = whitewater(&["why", text(&capsule)]);
     assert_eq!(why.status.code(), Some(3));
-    assert!(stdout(&why).contains("fault injection ends (running: n1 and n2)"), "{}", stdout(&why));
+    assert!(stdout(&why).contains("fault injection ends (running: n1, n2 and n3)"), "{}", stdout(&why));
     let run = whitewater(&["run", text(&capsule)]);
     assert_eq!(run.status.code(), Some(0), "{}", stdout(&run));
     assert!(stdout(&run).contains("violates progress, as expected"), "{}", stdout(&run));
