@@ -63,14 +63,27 @@ impl Triage {
         let names: BTreeSet<String> = evidence.iter().map(name).collect();
         let mut text = Vec::from_iter(names).join(" + ");
         text.extend(trigger.map(|kind| format!(" on {}", kind.name())));
-        if property.class() == Class::Outcome {
-            // Different bugs end in the same safety violation, but usually break different invariants first.
-            text.extend(self.seen.first().map(|first| format!(" after {}", first.cause.property().name())));
-        }
-        let cause = Cause::new(property, &text);
+        let cause = match property.class() {
+            Class::Outcome => self.safety_cause(property, &text),
+            _ => Cause::new(property, &text),
+        };
         let is_known = self.accepts_all || self.known.contains(&cause);
         self.seen.push(Seen { cause, shapes: shapes().collect(), trigger, is_known });
         is_known
+    }
+
+    /// The cause of a safety violation, which names the invariant that the run violated first. Different bugs end
+    /// in the same violation, but usually break different invariants on the way.
+    fn safety_cause(&self, property: Property, text: &str) -> Cause {
+        let after =
+            |seen: &Seen| Cause::new(property, &format!("{text} after {}", seen.cause.property().name()));
+        let alone = Cause::new(property, text);
+        let Some(first) = self.seen.first() else { return alone };
+        // Two known bugs can meet in one run in any order, which is no sign of a third. The run then counts towards
+        // the entry that it would have matched without the unrelated violations.
+        let all_known = self.seen.iter().all(|seen| seen.is_known);
+        let listed = self.seen.iter().map(after).chain([alone]).find(|cause| self.known.contains(cause));
+        listed.filter(|_| all_known).unwrap_or_else(|| after(first))
     }
 
     /// The message whose handler caused the violation. `None` for checks that run between steps.
@@ -118,5 +131,40 @@ fn name(evidence: &Evidence) -> String {
     match shape(evidence) {
         (_, "") => variant,
         (_, qualifier) => format!("{variant}({qualifier})"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Property::{LogMatching, Monotonicity, TermsGoUp};
+
+    /// Violates two invariants and then Log Matching. Returns the last cause, and whether it is known.
+    fn last_cause(known: &[(Property, &str)]) -> (String, bool) {
+        let known = known.iter().map(|(property, text)| Cause::new(*property, text)).collect();
+        let (mut triage, at) = (Triage { known, ..Triage::default() }, At::default());
+        let evidence = [Evidence { at, says: Statement::InTerm { term: 1 } }];
+        let [.., is_known] =
+            [Monotonicity, TermsGoUp, LogMatching].map(|it| triage.record(it, at, &evidence));
+        (triage.causes().last().unwrap().text().to_owned(), is_known)
+    }
+
+    #[test]
+    fn unrelated_known_violations_do_not_change_the_cause_of_a_safety_violation() {
+        let (first, second) = ((Monotonicity, "InTerm"), (TermsGoUp, "InTerm"));
+        let exact = "InTerm after monotonicity";
+        for listed in ["InTerm", "InTerm after terms_go_up", exact] {
+            assert_eq!(last_cause(&[first, second, (LogMatching, listed)]), (listed.to_owned(), true));
+        }
+        let both = [first, second, (LogMatching, "InTerm"), (LogMatching, exact)];
+        assert_eq!(last_cause(&both), (exact.to_owned(), true));
+        for known in [
+            &[first, second][..],
+            &[first, second, (LogMatching, "InTerm after fresh_reads")],
+            &[first, (LogMatching, "InTerm")],
+            &[second, (LogMatching, "InTerm")],
+        ] {
+            assert_eq!(last_cause(known), (exact.to_owned(), false), "{known:?}");
+        }
     }
 }
