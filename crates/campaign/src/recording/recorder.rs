@@ -158,19 +158,7 @@ impl Recorder {
 
     /// Returns the film, with the trace of its run.
     pub(super) fn developed(self, records: Vec<Record>) -> Film {
-        let Self {
-            moments,
-            mut nodes,
-            snapshots,
-            plights,
-            findings,
-            mistakes,
-            leases,
-            quorum_sizes,
-            contents,
-            log,
-            conditions,
-        } = self;
+        let (moments, mut nodes) = (self.moments, self.nodes);
         let queue_lengths = nodes.iter_mut().map(|seen| std::mem::take(&mut seen.queue_lengths)).collect();
         let leader_clocks = nodes.iter_mut().map(|seen| std::mem::take(&mut seen.leader_clock)).collect();
         let matches = nodes.iter().map(|seen| seen.matches.clone()).collect();
@@ -188,23 +176,23 @@ impl Recorder {
             reels,
             tape,
             timers,
-            snapshots,
+            snapshots: self.snapshots,
             matches,
             patience: 0,
             election_timeout_max: 0,
             keeps_writes: false,
             keeps_write_order: true,
             recovers_wiped: 0,
-            plights,
-            findings,
-            mistakes,
-            leases,
-            quorum_sizes,
-            contents,
-            log,
+            plights: self.plights,
+            findings: self.findings,
+            mistakes: self.mistakes,
+            leases: self.leases,
+            quorum_sizes: self.quorum_sizes,
+            contents: self.contents,
+            log: self.log,
             queue_lengths,
             leader_clocks,
-            conditions,
+            conditions: self.conditions,
         }
     }
 }
