@@ -76,6 +76,9 @@ pub struct CauseCounts {
     /// The optional checks that got their input in any run. `None` if that is unknown.
     #[doc(hidden)]
     pub exercised: Option<Exercised>,
+    /// The runs that omitted a liveness stage or probe, by the reason.
+    #[doc(hidden)]
+    pub omitted_probes: BTreeMap<String, Occurrences>,
     /// While known failures are recorded: for the cause of a stall, the listed symptoms that it takes the place of.
     #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
@@ -94,6 +97,9 @@ impl CauseCounts {
         }
         self.known_runs = self.known_runs.saturating_add(other.known_runs);
         self.add_exercised(other.exercised);
+        for (reason, count) in &other.omitted_probes {
+            self.omitted_probes.entry(reason.clone()).or_default().merge(count);
+        }
         for (cause, old) in &other.replaces {
             self.replaces.entry(cause.clone()).or_default().extend(old.iter().cloned());
         }
@@ -134,17 +140,21 @@ impl CauseLog {
         self.lock().clone()
     }
 
-    /// Adds the causes of a run.
+    /// Adds the causes of a run, and the reason for a liveness probe that it omitted.
     pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict, causes: Vec<Cause>) {
-        if causes.is_empty() {
+        let omitted = verdict.omitted_probe();
+        if causes.is_empty() && omitted.is_none() {
             return;
         }
         let once = Occurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
         let mut counts = self.lock();
+        if let Some(reason) = omitted {
+            counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&once);
+        }
         if scenario.exemptions().accepts_all() {
             counts.note_replacements(scenario, &causes);
         }
-        counts.known_runs += u64::from(verdict.outcome() == Outcome::Held);
+        counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);
         for cause in causes {
             let list = if scenario.exemptions().knows(&cause) { &mut counts.known } else { &mut counts.new };
             list.entry(cause).or_default().merge(&once);

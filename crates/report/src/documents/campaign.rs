@@ -8,7 +8,7 @@ use crate::documents::histograms::{HistogramJson, PerRunJson};
 use crate::documents::run::{End, Env, Scenario, scenario};
 use crate::encoding::big_numbers::Exact;
 use crate::encoding::checksum::checksum;
-use crate::encoding::exemptions::{CausesJson, ExemptionsJson};
+use crate::encoding::exemptions::{CausesJson, ExemptionsJson, OmittedProbeJson};
 use crate::encoding::tagged::document;
 use crate::outcome::identity::Identity;
 use crate::outcome::record::{Record, Shards};
@@ -46,6 +46,8 @@ pub(crate) struct DocumentJson {
     pub(crate) causes: Option<CausesJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) checks_run: Option<Vec<String>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) omitted_probes: Vec<OmittedProbeJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exemptions: Option<ExemptionsJson>,
     #[serde(flatten, skip_deserializing)]
@@ -164,6 +166,7 @@ impl TestReport {
             hung: record.hung.iter().map(hung).collect(),
             causes: CausesJson::of(&self.causes),
             checks_run: self.causes.exercised.map(|all| all.names().map(str::to_owned).collect()),
+            omitted_probes: self.causes.omitted_probes.iter().map(OmittedProbeJson::of).collect(),
             exemptions: ExemptionsJson::of(&self.exemptions),
             end: Some(End::of(self, false, exit, env)),
             checksum: String::new(),

@@ -9,7 +9,7 @@ use crate::documents::histograms::HistogramJson;
 use crate::documents::run::{DifferenceJson, ExpectationJson, Failure, FoundJson, MeasuredJson};
 use crate::documents::totals::TotalsJson;
 use crate::encoding::checksum::is_intact;
-use crate::encoding::exemptions::{CausesJson, ExemptionsJson};
+use crate::encoding::exemptions::{CausesJson, ExemptionsJson, OmittedProbeJson};
 use crate::outcome::record::{Record, Shards};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::admin_requests::OutcomesJson;
@@ -87,6 +87,7 @@ pub fn restore_report(
     let suite = document.suite.take();
     let mut causes = document.causes.take().map(CausesJson::restored).transpose()?.unwrap_or_default();
     causes.exercised = document.checks_run.as_deref().map(Exercised::from_names);
+    causes.omitted_probes = document.omitted_probes.drain(..).map(OmittedProbeJson::restored).collect();
     let exemptions =
         document.exemptions.take().map(ExemptionsJson::restored).transpose()?.unwrap_or_default();
     let evidence = document

@@ -131,6 +131,26 @@ impl CausesJson {
     }
 }
 
+/// The runs that omitted a liveness stage or probe for one reason.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct OmittedProbeJson {
+    reason: String,
+    runs: u64,
+    seed: Option<Exact>,
+    scenario: Option<String>,
+}
+
+impl OmittedProbeJson {
+    pub(crate) fn of((reason, count): (&String, &Occurrences)) -> Self {
+        let (seed, scenario) = count.example.clone().unzip();
+        Self { reason: reason.clone(), runs: count.runs, seed: seed.map(Exact), scenario }
+    }
+
+    pub(crate) fn restored(self) -> (String, Occurrences) {
+        (self.reason, Occurrences::new(self.runs, self.seed.map(|seed| seed.0).zip(self.scenario)))
+    }
+}
+
 fn invalid(why: impl Display) -> String {
     format!("invalid report: {why}")
 }

@@ -118,11 +118,7 @@ fn expected(subject: &Subject, summary: &Summary) -> Page {
         None => summary.expectations.iter().for_each(|((place, what), fared)| match bounds.get(place) {
             Some(bound) => line(format!("expect {what}: {}", bound.measured)),
             None if what == PROBE_OMITTED => {
-                line(format!(
-                    "{} in {}; `run --seed N` gives the reason",
-                    label(what),
-                    counted(fared.met, "run")
-                ));
+                line(format!("{} in {}", label(what), counted(fared.met, "run")));
             }
             None => {
                 let (met, all) = (grouped(fared.met), grouped(fared.met + fared.unmet));

@@ -106,6 +106,31 @@ class Hibernates(Raft):
         super().message(sender, kind, term, fields)
 
 
+class HibernatesEarly(Hibernates):
+    """Hibernates as soon as the leader's log is committed, even if a follower is behind."""
+
+    def started(self) -> None:
+        self.is_awake = self.term == 0
+        super().started()
+
+    def message(self, sender: int, kind: str, term: int, fields: dict[str, Any]) -> None:
+        super().message(sender, kind, term, fields)
+        self.is_awake = self.commit_index < self.last_index() if self.role == "leader" else self.leader is None
+
+    def commit(self, index: int) -> None:
+        super().commit(index)
+        if self.role == "leader":
+            for peer in self.peers:
+                self.send_entries(peer)
+
+
+class NeverCommits(SendsOneEntryPerHeartbeat):
+    """Appends every request, and commits nothing."""
+
+    def count_copies(self) -> None:
+        pass
+
+
 class NoInitialEntry(Raft):
     """Appends no no-op, so a new leader commits nothing until it gets a write."""
 
@@ -196,6 +221,7 @@ SCENARIOS: dict[str, dict[str, Any]] = {
                      {"at": "1920ms", "do": {"timeout": {"node": "n1"}}}],
         "settle_within": "2m",
     },
+    "flooded": {"clients": [{"count": 1, "every": "2ms", "reads": 0, "timeout": "10m"}], "settle_within": "2m"},
     "even": {"nodes": 4, "timeline": [ELECT, {"at": "50ms", "do": {"crash": {"node": ["n3", "n4"]}}}, WRITE]},
 }
 HALF = {"voters": 4, "election": 3, "commit": 2}
@@ -231,6 +257,9 @@ def check_recovery() -> None:
         check(variant, "run busy.json behind.json restarted.json --seeds 4", 0)
     check("Raft", "run overloaded.json --seeds 2", 0)
     check("SendsOneEntryPerHeartbeat", "run backlog.json", 0, "a quorum was too far behind")
+    check("HibernatesEarly", "fuzz behind.json --seeds 6", 3, "note: not probed in 3 runs", "idle leader fell silent")
+    # The load would add 60,000 entries before the limit, so it ends early and the idle stage finds the stall.
+    check("NeverCommits", "run flooded.json", 3, "idle leader n3 does not commit", "ends at entry 1437")
     check("WaitsBeforeElections", "run restarted.json", 3, "settle_within")
     check("WaitsBeforeElections", "run restarted.json", 0, project='settle_within = "2m"')
 

@@ -130,7 +130,9 @@ fn last_lines(report: &TestReport, twice: bool, shown: Shown, talk: Talk, logs: 
     let summaries = &report.record.summaries;
     let mut page = Page::new();
     if talk == Talk::Verbose {
-        page.append(seen(&sum(summaries))).append(administered(summaries));
+        page.append(seen(&sum(summaries)))
+            .append(administered(summaries))
+            .append(report.omitted_probe_lines());
     }
     if twice && talk > Talk::Quiet {
         page.append(repeated(summaries));

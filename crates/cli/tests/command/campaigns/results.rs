@@ -133,6 +133,10 @@ fn omitted_probes_are_counted_in_runs_and_merged_shards() {
         call(&format!("fuzz lost.json --seeds 4 --shard {shard}/2 --report-dir shards/{shard}"));
     }
     assert!(call("merge shards/1 shards/2").contains("0 failed; liveness probe omitted in 4 runs"));
+    let line = "not probed in 4 runs, such as seed 1 of lost.json: leadership transfer did not complete";
+    for command in ["merge shards/1 shards/2", "run lost.json --seeds 4", "fuzz lost.json --seeds 4"] {
+        assert!(call(&format!("{command} -v")).contains(line), "{command}");
+    }
     let merged: Value = serde_json::from_str(&call("merge shards/1 shards/2 --format json")).unwrap();
     assert_eq!(merged["result"]["runs"]["unprobed"], 4);
 }

@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{Standing, Summary};
 use whitewater_sim::expectations::JUDGE_DECIDES;
+use whitewater_sim::verdict::SILENT_LEADER;
 
 /// The conclusion of a command. In JSON it is the field `result`.
 #[derive(Debug, Serialize)]
@@ -170,6 +171,7 @@ impl TestReport {
     fn notes(&self) -> Vec<String> {
         let mut notes: Vec<String> =
             self.coverage().iter().map(|(label, line)| format!("{label}: {line}")).collect();
+        notes.extend(self.omitted_for(SILENT_LEADER));
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped) in self.record.results().into_iter().zip(&self.skipped) {
             let why = summary.refused.iter().filter(|_| summary.standing() != Standing::Refused);
@@ -199,6 +201,27 @@ impl TestReport {
             format!("skipped {}", counted(n, "saved failure"))
         }));
         notes
+    }
+
+    /// One line for each reason why runs omitted a liveness stage or probe, except the one that has a note.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn omitted_probe_lines(&self) -> Page {
+        let mut page = Page::new();
+        let reasons = self.causes.omitted_probes.keys().filter(|reason| *reason != SILENT_LEADER);
+        reasons
+            .filter_map(|reason| self.omitted_for(reason))
+            .for_each(|line| _ = page.plain(line).end_line());
+        page
+    }
+
+    fn omitted_for(&self, reason: &str) -> Option<String> {
+        let count = self.causes.omitted_probes.get(reason)?;
+        let example = self.example_of(count)?;
+        // The line of a scenario with a single run gives the reason itself.
+        let has_many_runs = self.record.summaries.iter().any(|summary| summary.wanted > 1);
+        has_many_runs
+            .then(|| format!("not probed in {}, such as {example}: {reason}", counted(count.runs, "run")))
     }
 
     /// Names the expectations over all seeds that these runs neither meet nor miss.

@@ -140,14 +140,12 @@ impl TestReport {
             return notes;
         }
         for known in self.known_failures() {
-            let status = match self.occurrences(known) {
-                Some(Occurrences { runs, example: Some((seed, name)), .. }) => {
-                    let subject = self.record.subjects.iter().find(|one| one.scenario.name() == name);
+            let status = match self.occurrences(known).map(|count| (count.runs, self.example_of(count))) {
+                Some((runs, Some(example))) => {
                     let verb = if known.cause.property().class() == Class::Outcome { "ended" } else { "in" };
-                    let file = subject.map_or(name, |one| &one.file);
                     let limit = self.limit_of(known).map(|limit| format!(" (limit {})", grouped(limit)));
                     let limit = limit.unwrap_or_default();
-                    format!("{verb} {}{limit}, such as seed {seed} of {file}", counted(*runs, "run"))
+                    format!("{verb} {}{limit}, such as {example}", counted(runs, "run"))
                 }
                 Some(_) => "in a saved failure".to_owned(),
                 None if self.has_only_regressions() => {
@@ -160,6 +158,13 @@ impl TestReport {
         }
         notes.extend(self.unbounded_note());
         notes
+    }
+
+    /// Names one of the counted runs, such as `seed 3 of suite/small`.
+    pub(super) fn example_of(&self, count: &Occurrences) -> Option<String> {
+        let (seed, name) = count.example.as_ref()?;
+        let subject = self.record.subjects.iter().find(|one| one.scenario.name() == name);
+        Some(format!("seed {seed} of {}", subject.map_or(name, |one| &one.file)))
     }
 
     /// Counts the entries that accept any number of runs here.

@@ -42,6 +42,7 @@ impl TestReport {
         }
         if verbose && !self.has_only_regressions() {
             page.append(seen(&sum(summaries))).append(administered(summaries)).append(repeated(summaries));
+            page.append(self.omitted_probe_lines());
         }
         page.append(self.suggested_known_failures(verbose));
         let mut failures = failures(&results, groups, earlier, &self.capsule_seeds, verbose);

@@ -34,7 +34,7 @@ use crate::world::faults::targets::draw_some;
 use crate::world::liveness::agreement::LastCommand;
 use crate::world::liveness::exchanges::Exchanges;
 use crate::world::liveness::stage::Stage;
-use whitewater_check::types::{At, Command, Nanos, NodeId, Term};
+use whitewater_check::types::{At, Command, Index, Nanos, NodeId, Term};
 
 /// How many times the longest election timeout each stage may take.
 const PATIENCE: Nanos = 20;
@@ -270,12 +270,15 @@ impl<S: System> World<S> {
 
     /// How much work may wait: the entries of the longest log, and the events in all inboxes.
     pub(crate) fn backlog(&self) -> u64 {
-        let environment = &self.environment;
-        let in_memory = environment.looks.iter().map(|look| look.last_index);
-        let on_disk = environment.processes.iter().map(|process| process.disk.last_index());
-        let longest = in_memory.chain(on_disk).max().unwrap_or(0);
-        let waiting: usize = environment.processes.iter().map(|process| process.inbox.len()).sum();
-        longest.saturating_add(waiting as u64)
+        let waiting: usize = self.environment.processes.iter().map(|process| process.inbox.len()).sum();
+        self.longest_log().saturating_add(waiting as u64)
+    }
+
+    /// The highest last index in any node's memory or on any disk.
+    pub(super) fn longest_log(&self) -> Index {
+        let in_memory = self.environment.looks.iter().map(|look| look.last_index);
+        let on_disk = self.environment.processes.iter().map(|process| process.disk.last_index());
+        in_memory.chain(on_disk).max().unwrap_or(0)
     }
 
     /// Returns true if the run is over.

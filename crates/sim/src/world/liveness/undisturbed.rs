@@ -9,6 +9,7 @@ use crate::clients::Request;
 use crate::queue::event::Scheduled;
 use crate::replica::System;
 use crate::text::nodes_of;
+use crate::verdict::SILENT_LEADER;
 use crate::world::World;
 use crate::world::liveness::exchanges::Topic;
 use crate::world::liveness::settle::Settle;
@@ -34,8 +35,15 @@ const SLOW_CATCH_UP: u64 = 8;
 /// The idle stage is omitted if a node needs more than this many maximum election timeouts for its queued work.
 const LONG_QUEUE: Nanos = 40;
 
+/// The load ends if it has added this many entries without a commit, and at that rate would add `MAX_GROWTH` more
+/// before the deadline. A stuck leader may resend its whole backlog with every heartbeat.
+const MIN_GROWTH: u64 = 1_000;
+const MAX_GROWTH: u64 = 10_000;
+
 /// The stage under load may have this many events, or as many as the run had before it.
 const MAX_EVENTS: u64 = 200_000;
+
+const TOO_BUSY: &str = "the cluster was too overloaded to become idle";
 
 /// What is remembered between the polls of a stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,6 +53,8 @@ pub(crate) struct Undisturbed {
     commits: Option<u64>,
     /// The number of events before the stage.
     events: u64,
+    /// The last index of the longest log before the stage.
+    longest_log: Index,
     /// Whether a write has reached a leader, or a cluster without one, and when the last one did.
     has_writes: bool,
     last_write: Nanos,
@@ -68,6 +78,7 @@ impl<S: System> World<S> {
         }
         (self.undisturbed.events, self.undisturbed.last_write) =
             (self.environment.tally.events, self.environment.now);
+        self.undisturbed.longest_log = self.longest_log();
         self.begin_stage(Stage::Loaded, None);
         self.poll_stage_after(self.plan.timing.heartbeat);
     }
@@ -75,7 +86,7 @@ impl<S: System> World<S> {
     pub(super) fn begin_idle_stage(&mut self) {
         // Such a leader would handle thousands of stale replies at one instant, which looks like a message storm.
         if self.queued_work() > self.timeouts(LONG_QUEUE) {
-            return self.skip_stage("the cluster was too overloaded to become idle");
+            return self.skip_stage(TOO_BUSY);
         }
         self.environment.clients.close();
         self.begin_stage(Stage::Idle, None);
@@ -145,11 +156,21 @@ impl<S: System> World<S> {
         } else if is_calm && self.catches_up_slowly() {
             self.undisturbed.undecided = Some("a quorum was too far behind to commit under load");
             self.begin_idle_stage();
+        } else if is_calm && self.backlog_grows_too_fast() {
+            self.undisturbed.undecided = Some("the load built a long backlog, and nothing was committed");
+            self.begin_idle_stage();
         } else if has_no_load || is_late && !self.undisturbed.has_writes {
             self.replace_stage(Self::begin_idle_stage);
         } else {
             self.continue_stage(is_late);
         }
+    }
+
+    fn backlog_grows_too_fast(&self) -> bool {
+        let (now, Some(settle)) = (self.environment.now, self.settle) else { return false };
+        let growth = self.longest_log().saturating_sub(self.undisturbed.longest_log);
+        let (elapsed, left) = (now - settle.began.time, settle.deadline.saturating_sub(now));
+        growth >= MIN_GROWTH && growth.saturating_mul(left) > MAX_GROWTH.saturating_mul(elapsed)
     }
 
     /// Returns true if the followers that the next commit needs have gained entries since the last call, but too few.
@@ -184,7 +205,8 @@ impl<S: System> World<S> {
         if self.has_lasted(SILENCE)
             && !self.exchanges.any_after(recently, leader.bit(), live, &Topic::OF_LEADER)
         {
-            self.skip_stage("the idle leader fell silent before every node had caught up");
+            // A leader that is working through its queue is not hibernating.
+            self.skip_stage(if self.queued_work() > 0 { TOO_BUSY } else { SILENT_LEADER });
         } else {
             self.continue_stage(is_late);
         }
