@@ -1,6 +1,7 @@
 //! The output of `public-api`, in a form that stays the same when a private module moves.
 
-use public_api::{Builder, PublicItem};
+use crate::renames::Renames;
+use public_api::{Builder, PublicApi, PublicItem};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -17,26 +18,67 @@ const TRAITS: &str = "implements ";
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Listing(BTreeSet<(String, String)>);
 
-impl Listing {
+/// The public API of one crate today.
+pub(crate) struct CrateApi {
+    name: String,
+    api: PublicApi,
+    document: Value,
+}
+
+impl CrateApi {
     pub(crate) fn from_rustdoc(json: &Path) -> Result<Self, Box<dyn Error>> {
-        let api = Builder::from_rustdoc_json(json).omit_blanket_impls(true).build()?;
-        let document: Value = serde_json::from_str(&fs::read_to_string(json)?)?;
-        let index = &document["index"];
-        let raw = |id: u32| &index[id.to_string()];
-        let name = json.file_stem().unwrap_or_default().to_string_lossy();
+        Ok(Self {
+            name: json.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+            api: Builder::from_rustdoc_json(json).omit_blanket_impls(true).build()?,
+            document: serde_json::from_str(&fs::read_to_string(json)?)?,
+        })
+    }
+
+    /// The public path of each item, with the path that defines it. An item with aliases occurs several times.
+    pub(crate) fn definitions(&self) -> impl Iterator<Item = (String, String)> {
+        self.exports().filter_map(|(path, item)| Some((path, self.defining_path(&item.id().0.into())?)))
+    }
+
+    fn raw(&self, id: u32) -> &Value {
+        &self.document["index"][id.to_string()]
+    }
+
+    fn defining_path(&self, id: &Value) -> Option<String> {
+        let parts = self.document["paths"][id.to_string()]["path"].as_array()?;
+        Some(Vec::from_iter(parts.iter().filter_map(Value::as_str)).join("::"))
+    }
+
+    /// The type, trait or `impl` block that contains an item.
+    fn owner(&self, item: &PublicItem) -> Option<u32> {
+        item.parent_id().map(|parent| parent.0).filter(|parent| !is_namespace(self.raw(*parent)))
+    }
+
+    /// The items of the modules, except those of `internal` modules, which are not promised.
+    fn exports(&self) -> impl Iterator<Item = (String, &PublicItem)> {
+        let items = self.api.items().filter(|item| self.owner(item).is_none());
+        let exports = items.filter_map(|item| Some((public_path(&item.to_string(), &self.name)?, item)));
+        exports.filter(|(path, _)| path.split("::").all(|part| part != "internal"))
+    }
+
+    /// The listing, with each renamed type under the name that it had in a release.
+    pub(crate) fn listing(&self, renames: &Renames) -> Listing {
+        let raw = |id: u32| self.raw(id);
+        let released_name = |id: &Value| Some(without_modules(&renames.apply(&self.defining_path(id)?)));
         let mut children: BTreeMap<u32, Vec<&PublicItem>> = BTreeMap::new();
-        let mut open = Vec::new();
-        for item in api.items() {
-            match item.parent_id().filter(|parent| !is_namespace(raw(parent.0))) {
-                Some(parent) => children.entry(parent.0).or_default().push(item),
-                None => open.extend(public_path(&item.to_string(), &name).map(|path| (path, item))),
-            }
+        for item in self.api.items() {
+            self.owner(item).into_iter().for_each(|owner| children.entry(owner).or_default().push(item));
         }
-        let mut lines = BTreeSet::new();
+        let (mut open, mut lines) = (Vec::from_iter(self.exports()), BTreeSet::new());
         while let Some((path, item)) = open.pop() {
-            let described = raw(item.id().0);
-            let own =
-                declaration(&item.to_string(), described).into_iter().chain(closed_set(described, index));
+            let (described, text) = (raw(item.id().0), renames.apply(&item.to_string()));
+            let trait_name = released_name(&described["inner"]["impl"]["trait"]["id"]);
+            // Variants are never renamed, and their paths include their enum.
+            let name = match described["inner"]["variant"].is_null() {
+                true => released_name(&described["id"]),
+                false => described["name"].as_str().map(str::to_owned),
+            };
+            let members = name.and_then(|name| closed_set(&name, described, &self.document["index"]));
+            let own = declaration(&text, described, trait_name.as_deref()).into_iter().chain(members);
             lines.extend(own.map(|line| (path.clone(), line)));
             // A trait fixes the signatures of its methods, but not its associated types.
             let is_trait_impl = !described["inner"]["impl"]["trait"].is_null();
@@ -45,9 +87,11 @@ impl Listing {
                 members.filter(|member| !is_trait_impl || raw(member.id().0)["inner"]["function"].is_null());
             open.extend(members.map(|member| (path.clone(), *member)));
         }
-        Ok(Self(lines))
+        Listing(lines)
     }
+}
 
+impl Listing {
     /// Reads what `Display` writes.
     pub(crate) fn parse(text: &str) -> Self {
         let (mut lines, mut path) = (BTreeSet::new(), "");
@@ -61,6 +105,11 @@ impl Listing {
             }
         }
         Self(lines)
+    }
+
+    pub(crate) fn has_path(&self, path: &str) -> bool {
+        let first = self.0.range((path.to_owned(), String::new())..).next();
+        first.is_some_and(|(listed, _)| listed == path)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -93,7 +142,7 @@ fn is_namespace(item: &Value) -> bool {
     !item["inner"]["module"].is_null() || !item["inner"]["use"].is_null()
 }
 
-fn is_in_path(c: char) -> bool {
+pub(crate) fn is_in_path(c: char) -> bool {
     c.is_alphanumeric() || c == '_' || c == ':'
 }
 
@@ -113,15 +162,14 @@ fn without_modules(text: &str) -> String {
 }
 
 /// The line for a declaration, unless nothing can depend on it.
-fn declaration(text: &str, item: &Value) -> Option<String> {
+fn declaration(text: &str, item: &Value, trait_name: Option<&str>) -> Option<String> {
     let (text, block) = (without_modules(text), &item["inner"]["impl"]);
     if block.is_null() {
         // A method does not change when its block names a lifetime.
         return Some(text.replace("<'a>::", "<'_>::"));
     }
     // An inherent block matters only for its bounds.
-    let Some(path) = block["trait"]["path"].as_str() else { return text.contains(':').then_some(text) };
-    let name = path.rsplit("::").next().unwrap_or(path);
+    let Some(name) = trait_name else { return text.contains(':').then_some(text) };
     let is_plain = text.contains(&format!(" {name} for "))
         && !text.contains([':', '&'])
         && !block["for"]["resolved_path"].is_null();
@@ -130,7 +178,7 @@ fn declaration(text: &str, item: &Value) -> Option<String> {
 }
 
 /// The line with all members of an item to which none may be added.
-fn closed_set(item: &Value, index: &Value) -> Option<String> {
+fn closed_set(name: &str, item: &Value, index: &Value) -> Option<String> {
     if item["attrs"].as_array()?.iter().any(|attribute| attribute == "non_exhaustive") {
         return None;
     }
@@ -153,7 +201,7 @@ fn closed_set(item: &Value, index: &Value) -> Option<String> {
     if kind != "enum" {
         names.sort_unstable();
     }
-    Some(format!("all {what} {} {{ {} }}", item["name"].as_str()?, names.join(", ")))
+    Some(format!("all {what} {name} {{ {} }}", names.join(", ")))
 }
 
 #[cfg(test)]
@@ -169,20 +217,27 @@ mod tests {
         impl Opaque { pub fn get(&self) -> u32 { 0 } }
         pub trait System { fn start(&self); }";
 
-    fn listing(source: &str) -> Listing {
+    fn api(source: &str) -> CrateApi {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("sample.rs"), source).unwrap();
         let mut rustdoc = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/rustdoc-json"));
         assert!(
             rustdoc.args(["sample.rs", "--edition=2024"]).current_dir(&folder).status().unwrap().success()
         );
-        Listing::from_rustdoc(&folder.path().join("doc/sample.json")).unwrap()
+        CrateApi::from_rustdoc(&folder.path().join("doc/sample.json")).unwrap()
+    }
+
+    /// The released declarations that `changed` no longer has.
+    fn breaks(released: &str, changed: &str) -> Vec<(String, String)> {
+        let released = Listing::parse(&api(released).listing(&Renames::default()).to_string());
+        let changed = api(changed);
+        let current = changed.listing(&Renames::between([(&released, &changed)]));
+        released.missing_from(&current).cloned().collect()
     }
 
     #[test]
     fn breaks_are_rejected_and_compatible_changes_are_not() {
-        let released = Listing::parse(&listing(RELEASED).to_string());
-        for (from, to, breaks) in [
+        for (from, to, is_break) in [
             ("Crash,", "Crash, Jump,", true),
             ("from: u8", "from: u8, to: u8", true),
             ("pub seed: u64", "pub seed: u64, pub more: u8", true),
@@ -199,8 +254,38 @@ mod tests {
             ("act: Act", "action: Act", false),
             ("pub mod a", "pub use b as a; pub mod b", false),
         ] {
-            let changed = listing(&RELEASED.replace(from, to));
-            assert_eq!(released.missing_from(&changed).count() > 0, breaks, "{to}:\n{changed}");
+            let breaks = breaks(RELEASED, &RELEASED.replace(from, to));
+            assert_eq!(!breaks.is_empty(), is_break, "{to}: {breaks:?}");
         }
+    }
+
+    #[test]
+    fn renamed_types_need_a_re_export_and_are_compared_by_identity() {
+        let released = "
+            pub mod a { pub struct How(pub u8); pub enum Act { Cut { from: u8 } } pub trait Look {} }
+            pub mod b { pub struct How { pub n: u8 } impl crate::a::Look for How {} }
+            pub fn run(_: a::How, _: b::How) -> a::Act { loop {} }";
+        let renamed = "
+            pub mod a {
+                pub struct Run(pub u8); pub enum Action { Cut { from: u8 } } pub trait Observe {}
+                #[doc(hidden)] pub use Run as How; pub use Action as Act; pub use Observe as Look;
+            }
+            pub mod b { pub struct Fuzz { pub n: u8 } impl crate::a::Observe for Fuzz {} pub use Fuzz as How; }
+            pub fn run(_: a::Run, _: b::Fuzz) -> a::Action { loop {} }";
+        assert_eq!(breaks(released, renamed), []);
+        for (from, to) in [
+            ("pub use Fuzz as How;", ""),
+            ("pub use Run as How;", "pub type How = Run;"),
+            ("pub use Action as Act;", "pub type Act = Action;"),
+            ("pub use Fuzz as How;", "pub struct How { pub n: u8 } impl crate::a::Observe for How {}"),
+            ("from: u8 }", "from: u8 }, Jump"),
+        ] {
+            assert_ne!(breaks(released, &renamed.replace(from, to)), [], "{from} replaced by {to}");
+        }
+    }
+
+    #[test]
+    fn internal_modules_are_not_promised() {
+        assert_eq!(breaks("pub fn f() {} pub mod internal { pub fn g() {} }", "pub fn f() {}"), []);
     }
 }

@@ -7,8 +7,10 @@
 #![expect(clippy::print_stdout, reason = "it is a command")]
 
 mod listing;
+mod renames;
 
-use crate::listing::Listing;
+use crate::listing::{CrateApi, Listing};
+use crate::renames::Renames;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::ffi::OsString;
@@ -25,11 +27,13 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         }
         _ => return Err("usage: api-check [--write RELEASE] LISTINGS RUSTDOC_JSON_FOLDER".into()),
     };
-    let current = current_listings(listings, documents)?;
+    let current = current_apis(listings, documents)?;
     if let Some(folder) = new_release.map(|release| listings.join(release)) {
         // Overwriting a listing would withdraw what that release promised.
         fs::create_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-        current.iter().try_for_each(|(file, listing)| fs::write(folder.join(file), listing.to_string()))?;
+        for (file, api) in &current {
+            fs::write(folder.join(file), api.listing(&Renames::default()).to_string())?;
+        }
     }
     let mut has_passed = !current.is_empty();
     for release in entries(listings)? {
@@ -39,29 +43,30 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
 }
 
 /// Today's API of every crate that any release lists, by the name of its listing.
-fn current_listings(
-    listings: &Path,
-    documents: &Path,
-) -> Result<BTreeMap<OsString, Listing>, Box<dyn Error>> {
+fn current_apis(listings: &Path, documents: &Path) -> Result<BTreeMap<OsString, CrateApi>, Box<dyn Error>> {
     let mut files = BTreeSet::new();
     for release in entries(listings)? {
         files.extend(entries(&release)?.iter().filter_map(|file| file.file_name()).map(OsString::from));
     }
     let read = |file: OsString| {
         let json = documents.join(&file).with_extension("json");
-        let listing = Listing::from_rustdoc(&json).map_err(|error| format!("{}: {error}", json.display()))?;
-        Ok((file, listing))
+        let api = CrateApi::from_rustdoc(&json).map_err(|error| format!("{}: {error}", json.display()))?;
+        Ok((file, api))
     };
     files.into_iter().map(read).collect()
 }
 
 /// Prints what a release declared and today's API lacks. Returns true if there is nothing.
-fn check(release: &Path, current: &BTreeMap<OsString, Listing>) -> io::Result<bool> {
+fn check(release: &Path, current: &BTreeMap<OsString, CrateApi>) -> io::Result<bool> {
     let name = release.file_name().unwrap_or_default().display();
     let (mut checked, mut breaks) = (0, 0);
-    for (file, listing) in current.iter().filter(|(file, _)| release.join(file).exists()) {
-        let released = Listing::parse(&fs::read_to_string(release.join(file))?);
-        for (path, line) in released.missing_from(listing) {
+    let mut crates = Vec::new();
+    for (file, api) in current.iter().filter(|(file, _)| release.join(file).exists()) {
+        crates.push((Listing::parse(&fs::read_to_string(release.join(file))?), api));
+    }
+    let renames = Renames::between(crates.iter().map(|(released, api)| (released, *api)));
+    for (released, api) in &crates {
+        for (path, line) in released.missing_from(&api.listing(&renames)) {
             println!("{path}: removed or changed since {name}: {line}");
             breaks += 1;
         }
