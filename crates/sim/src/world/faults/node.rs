@@ -100,6 +100,8 @@ impl<S: System> World<S> {
         self.each(nodes, |world, node| {
             world.environment.processes[node.slot()].crash_after = None;
             if !world.environment.processes[node.slot()].up {
+                // Some Rafts resume their leadership, and could hear from no one while they were down.
+                world.contact.resumes(world.environment.at(node));
                 world.start_node(node);
                 world.work(node);
             }

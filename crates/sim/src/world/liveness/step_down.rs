@@ -5,8 +5,8 @@
 //! for its promise. Without a promise nothing is remembered, and a step costs one look at an empty set. A leader is judged
 //! when one of its timers runs out, because it need not look at its clock in other steps.
 //!
-//! A wait for the disk does not count, because the process can neither hear nor step down. After a pause, waiting begins
-//! anew, and also when the members of the cluster change. A leader whose clock changes its rate is not judged any more,
+//! A wait for the disk does not count, because the process can neither hear nor step down. After a pause or a restart, waiting
+//! begins anew, and also when the members of the cluster change. A leader whose clock changes its rate is not judged any more,
 //! because the timers that it has set keep the old rate.
 
 use crate::node::clock::Clock;
@@ -86,7 +86,7 @@ impl Contact {
         }
     }
 
-    /// The process continues after a pause.
+    /// The process continues after a pause or a crash.
     #[cold]
     pub(crate) fn resumes(&mut self, at: At) {
         if let Some(leader) = self.leader(at.node) {

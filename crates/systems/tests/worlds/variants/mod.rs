@@ -126,6 +126,19 @@ fn permanent_faults_leave_a_quorum_in_many_runs_but_not_all() {
 }
 
 #[test]
+fn downtime_does_not_count_against_a_leader_that_resumes() {
+    let text = r#"{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "4s",
+        "system": { "whitewater": { "check_quorum": 1 } }, "timeline": [
+        { "at": "1ms", "do": { "timeout": { "node": "n1" } } },
+        { "at": "100ms", "do": { "crash": { "node": "n1" } }, "for": "2s" },
+        { "at": "2s", "do": { "isolate": { "node": "n1" } }, "for": "1s" }] }"#;
+    let (scenario, variants) = (Scenario::parse("a.json", text).unwrap(), [Variant::ResumesLeadership]);
+    DEVIATED.set(0);
+    assert_eq!(failure(plan(&scenario, 1, &variants), &variants), None);
+    assert_eq!(DEVIATED.get(), Variant::ResumesLeadership.bit());
+}
+
+#[test]
 fn no_deviation_is_recorded_without_a_variant() {
     let campaign = load("campaign/combined.json");
     DEVIATED.set(0);
