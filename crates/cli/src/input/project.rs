@@ -6,7 +6,7 @@ use crate::suite::fitted_options;
 use serde_json::{Value, json};
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_sim::plan::{Plan, SystemConfig};
+use whitewater_sim::plan::{CrashLeaves, Plan, SystemConfig};
 use whitewater_sim::scenario::Scenario;
 use whitewater_systems::Listed;
 
@@ -54,6 +54,11 @@ impl Adaptation<'_> {
         );
         if self.project.ordered_links {
             settings.push("network.in_order=true".to_owned());
+        }
+        // The user's own scenario reorders writes only if its author wants that.
+        let reorders_writes = || self.original.plan(0).disk.crash_leaves == CrashLeaves::Any;
+        if self.project.ordered_writes && self.is_built_in && reorders_writes() {
+            settings.push("disk.crash_leaves=some".to_owned());
         }
         settings
     }

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_sim::plan::{PROGRAM, Plan};
+use whitewater_sim::plan::{CrashLeaves, PROGRAM, Plan};
 use whitewater_sim::scenario::Diagnostic;
 
 /// The name of the project file.
@@ -38,6 +38,7 @@ pub(crate) struct Project {
     pub(crate) regressions: PathBuf,
     pub(crate) options: BTreeMap<String, Allowed>,
     pub(crate) ordered_links: bool,
+    pub(crate) ordered_writes: bool,
     pub(crate) exemptions: Exemptions,
     pub(crate) profiles: BTreeMap<String, Profile>,
     text: String,
@@ -93,6 +94,9 @@ impl Project {
         plan.settle_within = plan.settle_within.max(self.settle_within);
         if self.ordered_links {
             plan.network = plan.network.clone().in_order();
+        }
+        if self.ordered_writes && plan.disk.crash_leaves == CrashLeaves::Any {
+            plan.disk.crash_leaves = CrashLeaves::Some;
         }
     }
 }

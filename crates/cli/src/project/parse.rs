@@ -66,6 +66,8 @@ impl<'a> Reader<'a> {
         let known_failures = self.list(table.get("known_failure"), what, Self::known_failure);
         let mut spans = BTreeMap::new();
         collect_spans(&document, "", &mut spans);
+        let [ordered_links, ordered_writes] =
+            table.get("assume").and_then(|item| self.assumptions(item)).unwrap_or_default();
         Some(Project {
             file: file.to_owned(),
             program: table.get("program").and_then(|item| self.program(item)),
@@ -76,7 +78,8 @@ impl<'a> Reader<'a> {
             scenarios: self.scenarios(table.get("scenarios"), &folder),
             regressions: folder.join(regressions.as_deref().unwrap_or(REGRESSIONS)),
             options: table.get("options").and_then(|item| self.options(item)).unwrap_or_default(),
-            ordered_links: table.get("assume").and_then(|item| self.ordered_links(item)).unwrap_or(false),
+            ordered_links,
+            ordered_writes,
             exemptions: Exemptions::new(waivers, known_failures),
             profiles: table.get("profile").and_then(|item| self.profiles(item)).unwrap_or_default(),
             folder,
@@ -118,7 +121,7 @@ impl<'a> Reader<'a> {
                 && name.starts_with(|c: char| c.is_ascii_alphabetic());
             let help = match name.as_str() {
                 "bug" => Some("plant a bug with `--bug`".to_owned()),
-                "ordered_links" => Some("move it to the table `[assume]`".to_owned()),
+                "ordered_links" | "ordered_writes" => Some("move it to the table `[assume]`".to_owned()),
                 _ if !is_word => Some("use letters, digits, `_` and `-`, beginning with a letter".to_owned()),
                 _ => self.misplaced(&name),
             };
@@ -157,9 +160,13 @@ impl<'a> Reader<'a> {
         item.get_ref().as_bool().map(u64::from).or_else(|| self.number(item, 0))
     }
 
-    fn ordered_links(&mut self, assume: &Item<'a>) -> Option<bool> {
-        let item = self.table(assume, &["ordered_links"])?.get("ordered_links")?;
-        item.get_ref().as_bool().or_else(|| self.expected(item, "`true` or `false`"))
+    /// The values of `ordered_links` and `ordered_writes`.
+    fn assumptions(&mut self, assume: &Item<'a>) -> Option<[bool; 2]> {
+        const KEYS: [&str; 2] = ["ordered_links", "ordered_writes"];
+        let table = self.table(assume, &KEYS)?;
+        let mut value =
+            |item: &Item<'a>| item.get_ref().as_bool().or_else(|| self.expected(item, "`true` or `false`"));
+        Some(KEYS.map(|key| table.get(key).and_then(&mut value).unwrap_or(false)))
     }
 
     fn waiver(&mut self, item: &Item<'a>) -> Option<Waiver> {

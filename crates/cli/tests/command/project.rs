@@ -176,6 +176,21 @@ fn ordered_links_equal_the_scenario_setting_and_can_be_overridden() {
 }
 
 #[test]
+fn ordered_writes_is_suggested_and_stops_the_reordering_of_writes() {
+    let folder = project("ordered-writes", "assume.ordered_writes = true");
+    let trace = |flags: &str| run(&folder, &format!("export ndjson suite/disorder --seed 3 -q {flags}"), 0);
+    assert!(trace("") == trace("--no-project --set disk.crash_leaves=some"));
+    assert!(trace("") != trace("--no-project"));
+    assert_has(
+        &run(&folder, "test -k disorder --budget 1", 0),
+        &["not tested: reordering of unsynced writes"],
+    );
+    let failure = |flags: &str| run(&folder, &format!("run suite/disorder --bug forgets-vote {flags}"), 1);
+    assert_has(&failure("--no-project"), &["set `ordered_writes = true`"]);
+    assert!(!failure("").contains("ordered_writes"));
+}
+
+#[test]
 fn printed_commands_are_short_and_a_capsule_keeps_its_options() {
     let folder = project("capsule", &format!("{EXTERNAL}options.patience = 7"));
     let sub = folder.join("sub");

@@ -77,6 +77,9 @@ fn run(
     if project.is_some_and(|project| project.ordered_links) {
         suite.omit("reordering on a link", "remove `ordered_links` if your transport can reorder");
     }
+    if project.is_some_and(|project| project.ordered_writes) {
+        suite.omit("reordering of unsynced writes", "remove `ordered_writes` if your storage can reorder");
+    }
     assign_seeds(&mut rows, &budget, shares, test.only.is_empty(), &mut suite);
     if test.regressions {
         rows.clear();

@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{Standing, Summary};
 use whitewater_sim::expectations::JUDGE_DECIDES;
+use whitewater_sim::plan::CrashLeaves;
 use whitewater_sim::verdict::SILENT_LEADER;
 
 /// The conclusion of a command. In JSON it is the field `result`.
@@ -172,6 +173,7 @@ impl TestReport {
         let mut notes: Vec<String> =
             self.coverage().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(self.omitted_for(SILENT_LEADER));
+        notes.extend(self.write_order_note());
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped) in self.record.results().into_iter().zip(&self.skipped) {
             let why = summary.refused.iter().filter(|_| summary.standing() != Standing::Refused);
@@ -222,6 +224,20 @@ impl TestReport {
         let has_many_runs = self.record.summaries.iter().any(|summary| summary.wanted > 1);
         has_many_runs
             .then(|| format!("not probed in {}, such as {example}: {reason}", counted(count.runs, "run")))
+    }
+
+    /// Names the assumption that a correct Raft needs if it fails only where unsynced writes are reordered.
+    fn write_order_note(&self) -> Option<String> {
+        let mut failed = self.record.results();
+        failed.retain(|(_, summary)| summary.violated > 0);
+        let reorders_writes = |(subject, _): &(&Subject, &Summary)| {
+            subject.scenario.plan(subject.seeds.first()).disk.crash_leaves == CrashLeaves::Any
+        };
+        (!failed.is_empty() && failed.iter().all(reorders_writes)).then(|| {
+            "every violation is in a scenario whose disks reorder unsynced writes; if your storage keeps their \
+             order, set `ordered_writes = true` under [assume] in whitewater.toml"
+                .to_owned()
+        })
     }
 
     /// Names the expectations over all seeds that these runs neither meet nor miss.
