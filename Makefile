@@ -69,7 +69,7 @@ else
 	$(STEP) playground $(call with,chromedriver,playground) $(CARGO_TEST) --test browser -- --test-threads 1 --ignored playground
 endif
 test-languages: ## the clients for other languages, and the Raft libraries written in them
-	$(STEP) languages $(TEST_BUILD) crates/systems/languages/test $(abspath $(TESTED))
+	$(STEP) languages $(TEST_BUILD) crates/clients/test $(abspath $(TESTED))
 test-machines: ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
 packages: ## the command and a new crate as users get them: from the packages, and from a Git repository

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 SYSTEMS = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(SYSTEMS / "languages" / "python"))
+sys.path.insert(0, str(SYSTEMS.parent / "clients" / "python"))
 from test_mistakes import MISTAKES
 
 # The zoo, on which the shrinker was tuned, uses seeds up to 20,000.
@@ -126,7 +126,7 @@ def summary(system: str, results: list[Result]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("whitewater", type=Path)
-    parser.add_argument("--languages", type=Path, default=SYSTEMS / "languages")
+    parser.add_argument("--languages", type=Path, default=SYSTEMS.parent / "clients")
     parser.add_argument("--every", type=int, default=3, help="measure every Nth bug of the zoo")
     parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed"])
     parser.add_argument("--report", type=Path, help="write the tables to this file")

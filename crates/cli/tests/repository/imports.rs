@@ -6,8 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The crates from the bottom to the top. Each may use those before it, in its tests, too.
-const FLOORS: [&str; 11] = [
+const FLOORS: [&str; 12] = [
     "built-in",
+    "clients",
     "raft",
     "check",
     "scenario",

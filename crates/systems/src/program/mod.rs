@@ -41,13 +41,10 @@ pub use crate::program::protocol::schema;
 pub const NAME: &str = PROGRAM;
 
 /// The line protocol reference, in Markdown.
-pub const PAGE: &str = include_str!("../../languages/protocol.md");
+pub const PAGE: &str = whitewater_clients::internal::PROTOCOL;
 
 /// The Python starter files, as `(name, contents)`.
-pub const PYTHON: &[(&str, &str)] = &[
-    ("raft.py", include_str!("../../languages/python/skeleton.py")),
-    ("whitewater.py", include_str!("../../languages/python/whitewater.py")),
-];
+pub const PYTHON: &[(&str, &str)] = whitewater_clients::internal::PYTHON;
 
 /// Starts a program, performs the `hello` handshake and returns it as a system. `typed` is its command line.
 ///
