@@ -3,7 +3,6 @@
 mod links;
 mod samples;
 
-use expect_test::expect_file;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
@@ -11,6 +10,9 @@ use std::process::Output;
 use crate::ROOT;
 
 const MANUAL: &str = "crates/whitewater/docs";
+
+/// The one page of the manual outside its folder, because a package can embed only its own files.
+const PROTOCOL: &str = "crates/clients/protocol.md";
 
 /// Reads a file, given its path from the root of the repository.
 fn page(name: &str) -> String {
@@ -37,7 +39,7 @@ fn pages() -> Vec<String> {
 }
 
 fn manual() -> impl Iterator<Item = String> {
-    pages().into_iter().filter(|name| name.starts_with(MANUAL))
+    pages().into_iter().filter(|name| name.starts_with(MANUAL) || name == PROTOCOL)
 }
 
 /// The contents of the fenced code blocks in this language.
@@ -96,12 +98,11 @@ fn the_first_example_of_the_scenario_guide_passes() {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// The source of this page is in `whitewater-systems`, because a package can only embed its own files.
 #[test]
 fn the_protocol_page_is_fresh() {
     let output = whitewater(&empty_folder("protocol"), "schema program --format markdown");
     let printed = String::from_utf8(output.stdout).unwrap().replace("\r\n", "\n");
-    expect_file![format!("{ROOT}/{MANUAL}/protocol.md")].assert_eq(&printed);
+    assert_eq!(printed, page(PROTOCOL));
 }
 
 #[test]

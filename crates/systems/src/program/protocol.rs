@@ -1,4 +1,4 @@
-//! The types of the line protocol (`docs/protocol.md`). Their doc comments become the schema's descriptions.
+//! The types of the line protocol (`clients/protocol.md`). Their doc comments become the schema's descriptions.
 
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
