@@ -37,7 +37,7 @@ test-all: test lint api test-variants test-noraft ## everything that CI runs
 	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-machines packages
 	@.ci/summary
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
-	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil \
+	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil,paper \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json \
 		crates/playground/build
@@ -95,12 +95,12 @@ samples: ## the pages and exports that the README shows
 	$(WHITEWATER) export svg $(FIGURE_8) -o reports/samples/figure-8.svg
 	$(WHITEWATER) export mermaid $(FIGURE_8) -o reports/samples/figure-8.mermaid
 paper: ## draw the paper's figure 16 again, and write the report
-	cargo run --release --package whitewater-cli --example paper
+	cargo run --release --package whitewater-bench --features paper --example paper
 bench: ## measure what a found bug costs and what a run depends on, and write the report
-	cargo bench --package whitewater-systems --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
+	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
 		"$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
 	cargo build --release --package whitewater-cli
-	python3 crates/systems/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md
+	python3 crates/bench/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md
 bench-instructions: ## instructions an event, against those that were committed; valgrind counts them
-	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-systems --bench instructions
+	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-bench --bench instructions

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The crates from the bottom to the top. Each may use those before it, in its tests, too.
-const FLOORS: [&str; 12] = [
+const FLOORS: [&str; 13] = [
     "built-in",
     "clients",
     "raft",
@@ -16,6 +16,7 @@ const FLOORS: [&str; 12] = [
     "systems",
     "campaign",
     "report",
+    "bench",
     "playground",
     "cli",
     "whitewater",
@@ -107,7 +108,8 @@ fn circles(mut uses: Uses) -> Uses {
 
 #[test]
 fn no_modules_of_a_folder_import_each_other_in_a_circle() {
-    let crates = entries(&Path::new(ROOT).join("crates")).into_iter().filter(|path| path.is_dir());
+    let crates =
+        entries(&Path::new(ROOT).join("crates")).into_iter().filter(|path| path.join("src").is_dir());
     let mut seen = 0;
     for folder in crates {
         let mut modules = BTreeMap::new();

@@ -109,8 +109,9 @@ fn the_protocol_page_is_fresh() {
 fn the_source_paths_in_the_architecture_page_exist() {
     let text = page(&format!("{MANUAL}/architecture.md"));
     let crates = Path::new(ROOT).join("crates");
-    let in_a_crate =
-        |code: &&str| code.split_once('/').is_some_and(|(name, _)| crates.join(name).join("src").is_dir());
+    let in_a_crate = |code: &&str| {
+        code.split_once('/').is_some_and(|(name, _)| crates.join(name).join("Cargo.toml").is_file())
+    };
     let (found, missing): (Vec<&str>, Vec<&str>) =
         text.split('`').skip(1).step_by(2).filter(in_a_crate).partition(|path| crates.join(path).exists());
     assert!(found.len() > 20 && missing.is_empty(), "found {} paths, but not {missing:?}", found.len());

@@ -2,7 +2,7 @@
 
     python3 commands.py WHITEWATER [--languages FOLDER] [--every N] [--only PART] [--report FILE]
 
-Prints one line per measurement. To compare two releases, run it on each, with that release's `languages` folder.
+Prints one line per measurement. To compare two releases, run it on each, with that release's folder of clients.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-SYSTEMS = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(SYSTEMS.parent / "clients" / "python"))
+HERE = Path(__file__).resolve().parent
+CRATES = HERE.parent.parent
+sys.path.insert(0, str(CRATES / "clients" / "python"))
 from test_mistakes import MISTAKES
 
 # The zoo, on which the shrinker was tuned, uses seeds up to 20,000.
@@ -70,7 +71,7 @@ def shrink(whitewater: Path, name: str, campaign: str, seeds: int, *arguments: s
 
 
 def built_in(whitewater: Path, every: int) -> list[Result]:
-    zoo = json.loads((SYSTEMS.parent.parent / "reports" / "zoo.json").read_text(encoding="utf-8"))
+    zoo = json.loads((CRATES.parent / "reports" / "zoo.json").read_text(encoding="utf-8"))
     # `liveness` is judged over all seeds, and the campaign `combined` is newer than some releases.
     bugs = [bug for bug in zoo["bugs"] if bug["bug"] and bug["campaign"] not in ("liveness", "combined")]
     runs = (shrink(whitewater, bug["bug"], bug["campaign"], SEEDS, "--bug", bug["bug"]) for bug in bugs[::every])
@@ -126,7 +127,7 @@ def summary(system: str, results: list[Result]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("whitewater", type=Path)
-    parser.add_argument("--languages", type=Path, default=SYSTEMS.parent / "clients")
+    parser.add_argument("--languages", type=Path, default=CRATES / "clients")
     parser.add_argument("--every", type=int, default=3, help="measure every Nth bug of the zoo")
     parser.add_argument("--only", choices=["built-in", "Python", "Go", "speed"])
     parser.add_argument("--report", type=Path, help="write the tables to this file")
@@ -142,7 +143,7 @@ def main() -> None:
             speeds = "".join(speed(whitewater, languages, Path(folder), language) for language in SPEED_SEEDS)
     print(shrinking + speeds, end="")
     if arguments.report:
-        template = (SYSTEMS / "benches" / "commands.md").read_text(encoding="utf-8")
+        template = (HERE / "commands.md").read_text(encoding="utf-8")
         arguments.report.write_text(template.format(shrinking=shrinking, speeds=speeds), encoding="utf-8")
 
 

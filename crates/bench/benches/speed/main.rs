@@ -16,12 +16,6 @@
 //!
 //! `make bench` runs it and writes `reports/performance.md`.
 
-#![expect(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "it measures time, and writes the report"
-)]
-
 mod campaign;
 mod finds;
 mod growth;

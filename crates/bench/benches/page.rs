@@ -1,27 +1,29 @@
 //! Measures how fast the HTML page of a run with 100,000 steps opens and draws, and how fast the playground
 //! responds. Needs chromedriver, and `make playground` first.
 //!
-//! `cargo bench -p whitewater-cli --bench page`
+//! `cargo bench -p whitewater-bench --bench page`
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark prints its figures or panics")]
 
 #[expect(dead_code, reason = "the browser tests use the rest")]
-#[path = "../tests/browser/driver.rs"]
+#[path = "../../cli/tests/browser/driver.rs"]
 mod driver;
 
-use assert_cmd::Command;
 use driver::Browser;
 use std::path::Path;
+use std::process::Command;
 
-#[path = "../tests/browser/server.rs"]
+#[path = "../../cli/tests/browser/server.rs"]
 mod server;
 
 fn main() {
     playground();
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("benchmark.html");
     let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/campaign/long.json");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
-    command.args(["report", scenario, "--set", "run_for=112s", "-o"]).arg(&page).assert().success();
+    let mut command = Command::new(env!("CARGO"));
+    command.args(["run", "--release", "--package", "whitewater-cli", "--bin", "whitewater", "--"]);
+    command.args(["report", scenario, "--set", "run_for=112s", "-o"]).arg(&page);
+    assert!(command.status().unwrap().success(), "{command:?} failed");
     let browser = Browser::open(1400, 1000, false);
     let open = (0..3).map(|_| browser.visit(&page)).min().unwrap();
     // Draws at three scales, at twenty places each.

@@ -7,8 +7,6 @@
 //!
 //! With `--write` the figures become those of this toolchain. `NAME SIZE` runs the water itself, for valgrind.
 
-#![expect(clippy::disallowed_methods, reason = "it keeps its counts in a file")]
-
 #[path = "../speed/plans.rs"]
 mod plans;
 

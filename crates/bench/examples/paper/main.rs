@@ -5,7 +5,6 @@
 //! networks, disks and clusters shows what the lines depend on. It is no part of the command: whoever wants such
 //! values of a scenario of their own has `measure`.
 
-#[path = "paper/page.rs"]
 mod page;
 
 use page::{Page, Row};

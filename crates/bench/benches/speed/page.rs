@@ -36,8 +36,8 @@ pub(crate) fn summary(default: &Pace, finds: &Finds) -> String {
 fn instructions() -> Table {
     let about = "Baselines counted with valgrind. `make bench-instructions` fails if a count differs from \
                  its baseline by more than 10%. `quiet` has no faults, `faults` adds crashes and \
-                 partitions, and `campaign` is `crates/systems/benches/ten-seconds.json`. To record new \
-                 baselines, run `cargo bench -p whitewater-systems --bench instructions -- --write`.";
+                 partitions, and `campaign` is `crates/bench/benches/ten-seconds.json`. To record new \
+                 baselines, run `cargo bench -p whitewater-bench --bench instructions -- --write`.";
     let mut table =
         Table::new("Instructions per event", about, &["workload", "instructions/event", "toolchain"]);
     for line in include_str!("../instructions/figures.txt").lines() {
