@@ -1,5 +1,5 @@
 # Many seeds of every campaign: the same on each push, new ones each night. This one is for Whitewater itself. The workflow
-# to copy is crates/cli/examples/github-actions.yml; a test keeps the jobs of both the same.
+# to copy is crates/whitewater/docs/deploy/github-actions.yml; a test keeps the jobs of both the same.
 name: fuzz
 on:
   push:

@@ -7,7 +7,7 @@ use std::process::Command;
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::ROOT;
-const TO_COPY: &str = "crates/cli/examples/github-actions.yml";
+const TO_COPY: &str = "crates/whitewater/docs/deploy/github-actions.yml";
 const OURS: &str = ".github/workflows/fuzz.yml";
 const TESTS: &str = ".github/workflows/ci.yml";
 const RELEASE: &str = ".github/workflows/release.yml";
@@ -175,7 +175,8 @@ fn a_release_packs_a_command_that_runs() {
 #[test]
 #[cfg(unix)]
 fn a_kubernetes_pod_fails_only_without_a_result_and_evictions_do_not_count() {
-    let text = fs::read_to_string(Path::new(ROOT).join("crates/cli/examples/kubernetes.yml")).unwrap();
+    let text =
+        fs::read_to_string(Path::new(ROOT).join("crates/whitewater/docs/deploy/kubernetes.yml")).unwrap();
     let jobs = YamlLoader::load_from_str(&text).unwrap().split_off(1);
     for spec in jobs.iter().map(|job| &job["spec"]) {
         let first = &spec["podFailurePolicy"]["rules"][0];
@@ -203,7 +204,8 @@ fn every_template_names_the_project_file() {
     let mut lines =
         Vec::from(["PUSH_OPTIONS", "NIGHTLY_OPTIONS"].map(|name| options[name].as_str().unwrap().to_owned()));
     for file in ["Dockerfile", "kubernetes.yml", "slurm.sh"] {
-        let text = fs::read_to_string(Path::new(ROOT).join("crates/cli/examples").join(file)).unwrap();
+        let text =
+            fs::read_to_string(Path::new(ROOT).join("crates/whitewater/docs/deploy").join(file)).unwrap();
         let is_command = |line: &&str| {
             !line.starts_with('#')
                 && ["whitewater test", "whitewater check"].iter().any(|it| line.contains(it))
