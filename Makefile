@@ -41,8 +41,8 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json \
 		crates/playground/build
-lint-javascript: ## ESLint and TypeScript on the scripts that eslint.config.mjs lists
-	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'npm ci --silent && npm run --silent lint'
+lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
+	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
 api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
 	$(STEP) documentation env RUSTDOC='$(CURDIR)/.ci/api/rustdoc-json' RUSTDOCFLAGS='-D warnings' \
 		cargo doc --workspace --lib --no-deps $(LIBRARIES) --features 'whitewater/command whitewater-raft/serde'

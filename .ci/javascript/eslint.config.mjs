@@ -3,6 +3,7 @@ import globals from "globals";
 
 const rules = { ...js.configs.recommended.rules, eqeqeq: "error", "prefer-const": "error" };
 
+// Patterns are relative to the repository root, where the `lint` script of package.json starts ESLint.
 export default [
   // The other scripts of the report pages predate these checks.
   { ignores: ["target", "crates/report/page/campaign.js", "crates/report/page/run/{axis,data,draw,labels,main,model,panels,words}.js"] },
