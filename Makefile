@@ -1,4 +1,4 @@
-# Everything that a person does here. `make` alone lists it.
+# Development tasks. `make` alone lists them.
 WHITEWATER := cargo run --release --package whitewater-cli --bin whitewater --
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The command that `cargo test` builds. Every step selects the same packages, so that nothing is built twice.
@@ -18,8 +18,11 @@ FAST := $(CURDIR)/target/fast
 .NOTPARALLEL:
 .PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
 .PHONY: playground test-playground lint-javascript test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-instructions
+# A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
-	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Everyday
 run: ## run every scenario
 	cargo run --profile quick --package whitewater-cli --bin whitewater -- run scenarios
 test: ## format, all Rust tests, many seeds of every scenario, and every planted bug; needs only Rust
@@ -32,15 +35,29 @@ test-campaigns:
 	$(STEP) scenarios $(TESTED) fuzz scenarios --seeds 200 --report-dir $(TARGET)/ci/reports
 	$(STEP) 'service API' $(TESTED) test --system whitewater-service --budget 10_000_000 --report-dir $(TARGET)/ci/reports
 	$(STEP) zoo $(TESTED) zoo --campaigns 1 --first-only --no-shrink --stories 3
-# `packages` comes last, because it replaces the tested command with an unoptimised one.
-test-all: test lint api test-variants test-noraft ## everything that CI runs
-	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-machines packages
-	@.ci/summary
 lint: lint-javascript ## clippy on all code, feature-gated adapters included, and shellcheck
 	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil,paper \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json \
 		crates/playground/build
+doc: ## build the API documentation
+	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
+fuzz: ## five minutes of the campaigns
+	$(WHITEWATER) fuzz scenarios/campaign --for 5m
+fast: ## a profile-guided build in target/fast/release, about an eighth faster
+	rustup component add llvm-tools
+	CARGO_ENCODED_RUSTFLAGS="-Cprofile-generate=$(FAST)" cargo build --release --package whitewater-cli --target-dir "$(FAST)"
+	LLVM_PROFILE_FILE="$(FAST)/seen.profraw" "$(FAST)/release/whitewater" fuzz scenarios/campaign --seeds 100 --report-dir "$(FAST)"
+	"$$(rustc --print target-libdir)/../bin/llvm-profdata" merge "$(FAST)/seen.profraw" -o "$(FAST)/seen.profdata"
+	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/seen.profdata" cargo build --release --package whitewater-cli --target-dir "$(FAST)"
+playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown
+	crates/playground/build $(TARGET)/playground
+
+##@ CI
+# `packages` comes last, because it replaces the tested command with an unoptimised one.
+test-all: test lint api test-variants test-noraft ## everything that CI runs
+	@.ci/beside 'bench-instructions test-libraries' $(MAKE) test-browser test-playground test-languages test-machines packages
+	@.ci/summary
 lint-javascript: ## ESLint and TypeScript on the scripts of the web pages
 	$(STEP) JavaScript $(call with,npm,javascript) sh -c 'cd .ci/javascript && npm ci --silent && npm run --silent lint'
 api: ## documentation warnings, and the public API against each released one; API='--write COMMIT' records a release
@@ -59,8 +76,6 @@ test-libraries: ## the adapters for other Rust libraries, and what was found in 
 		--test raftbare --test raft_rs --test published --test untamed
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
-playground: ## the static site in target/playground; needs the Rust target wasm32-unknown-unknown
-	crates/playground/build $(TARGET)/playground
 test-playground: ## build the playground, and use it in Chromium
 ifeq ($(wildcard $(shell $(if $(WASM_TOOLCHAIN),$(WASM_TOOLCHAIN)/)rustc --print target-libdir --target wasm32-unknown-unknown)),)
 	$(STEP) playground echo 'skipped: playground: the Rust target wasm32-unknown-unknown is not installed'
@@ -74,17 +89,11 @@ test-machines: ## a campaign on Slurm, and the example for Kubernetes
 	$(STEP) 'Slurm and Kubernetes' .ci/machines $(TESTED)
 packages: ## the command and a new crate as users get them: from the packages, and from a Git repository
 	$(STEP) packages .ci/packages
-doc: ## documentation
-	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
-fuzz: ## five minutes of the campaigns
-	$(WHITEWATER) fuzz scenarios/campaign --for 5m
-fast: ## the command for long campaigns, an eighth quicker: built, watched in a campaign, and built again
-	rustup component add llvm-tools
-	CARGO_ENCODED_RUSTFLAGS="-Cprofile-generate=$(FAST)" cargo build --release --package whitewater-cli --target-dir "$(FAST)"
-	LLVM_PROFILE_FILE="$(FAST)/seen.profraw" "$(FAST)/release/whitewater" fuzz scenarios/campaign --seeds 100 --report-dir "$(FAST)"
-	"$$(rustc --print target-libdir)/../bin/llvm-profdata" merge "$(FAST)/seen.profraw" -o "$(FAST)/seen.profdata"
-	CARGO_ENCODED_RUSTFLAGS="-Cprofile-use=$(FAST)/seen.profdata" cargo build --release --package whitewater-cli --target-dir "$(FAST)"
-zoo: ## hunt for every planted bug, shrink what shows it, and write the report
+bench-instructions: ## instructions per event, against the committed baselines; needs valgrind
+	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-bench --bench instructions
+
+##@ Reports
+zoo: ## detect and shrink every planted bug, and write the report
 	$(WHITEWATER) zoo --report-dir reports
 samples: ## the pages and exports that the README shows
 	-$(WHITEWATER) fuzz scenarios/campaign/default.json --seeds 30 --bug commits-older-term -q
@@ -94,13 +103,11 @@ samples: ## the pages and exports that the README shows
 	$(WHITEWATER) export ndjson $(FIGURE_8) -o reports/samples/figure-8.ndjson
 	$(WHITEWATER) export svg $(FIGURE_8) -o reports/samples/figure-8.svg
 	$(WHITEWATER) export mermaid $(FIGURE_8) -o reports/samples/figure-8.mermaid
-paper: ## draw the paper's figure 16 again, and write the report
+paper: ## reproduce figure 16 of the Raft paper, and write the report
 	cargo run --release --package whitewater-bench --features paper --example paper
-bench: ## measure what a found bug costs and what a run depends on, and write the report
+bench: ## measure speed, CPU time per bug and scaling, and write the report
 	cargo bench --package whitewater-bench --features raft-rs,bench-turmoil --bench speed -- --report-dir $(CURDIR)/reports \
 		"$$(date +%F)" "$$(rustc --version)" "$$(nproc) x $$(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)"
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md
-bench-instructions: ## instructions an event, against those that were committed; valgrind counts them
-	$(STEP) instructions $(call with,valgrind,instructions) cargo bench --package whitewater-bench --bench instructions
