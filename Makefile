@@ -66,14 +66,14 @@ api: ## documentation warnings, and the public API against each released one; AP
 	$(STEP) 'tests of the API check' cargo test --profile quick --package api-check
 	$(STEP) API $(call with,protoc,api) cargo run --profile quick --package api-check -- $(API) .ci/api/released $(TARGET)/doc
 test-variants: ## correct variants of Raft on more seeds; VARIANT_SEEDS sets how many
-	$(STEP) variants env VARIANT_SEEDS=$(or $(VARIANT_SEEDS),8) $(CARGO_TEST) --test worlds correct_variants
+	$(STEP) variants env VARIANT_SEEDS=$(or $(VARIANT_SEEDS),8) $(CARGO_TEST) --test simulations correct_variants
 test-noraft: ## every scenario on another Raft
 	$(CARGO_TEST) --no-run --quiet
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
 	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-cli $(LIBRARIES) \
-		--test raftbare --test raft_rs --test published --test untamed
+		--test raftbare --test raft_rs --test published --test nondeterminism
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
 test-playground: ## build the playground, and use it in Chromium

@@ -409,7 +409,8 @@ fn a_panic_of_its_own_is_laid_at_its_door() {
         ask(&["run", &path, "--seed", "1", "-q", "-o", &out]);
         let told = fs::read_to_string(&out).expect("it was written");
         assert!(told.contains("FAIL node panicked or broke the contract (panicked)\n"), "{told}");
-        let (at, what) = ("panicked at crates/cli/tests/liar.rs:", format!(": this is place {place} "));
+        let (at, what) =
+            ("panicked at crates/cli/tests/misbehaving_system.rs:", format!(": this is place {place} "));
         assert!(told.contains(at) && told.contains(&what), "{told}");
         ask(&["report", &path, "--seed", "1", "-q", "-o", &out]);
         let reports = format!("{path}.reports");
