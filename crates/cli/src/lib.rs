@@ -15,6 +15,8 @@
 //! |---|---|
 //! | `args`, `help` | the command line and its help |
 //! | `commands` | one module for each subcommand |
+//! | `campaign` | the engine of `fuzz` and `test`, with retries and shrinking |
+//! | `replay` | repeating a single run to check, explain or draw it |
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
 //! | `suite`, `test_api` | the scenarios of `test`, and its entry point for `cargo test` |
@@ -25,6 +27,7 @@
 //! Only this crate prints to the terminal and reads the real time.
 
 mod args;
+mod campaign;
 mod command_line;
 mod commands;
 pub mod exit;
@@ -36,6 +39,7 @@ mod output;
 mod panics;
 mod program;
 mod project;
+mod replay;
 mod startup;
 mod suite;
 mod test_api;

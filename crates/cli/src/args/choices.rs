@@ -1,6 +1,8 @@
 //! The values of options with a fixed set of choices. The comments on the variants are their help texts.
 
 use clap::ValueEnum;
+use whitewater_report::failure::Shown;
+use whitewater_report::trace::Form;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Color {
@@ -118,4 +120,15 @@ pub(crate) enum Topic {
     Markers,
     /// Quantities that a scenario can measure
     Measures,
+}
+
+/// The amount of the trace to show for these options.
+pub(crate) fn shown(trace: Option<Trace>, verbose: bool) -> Shown {
+    match trace {
+        None if verbose => Shown::LastLines,
+        None => Shown::Story,
+        Some(Trace::None) => Shown::Nothing,
+        Some(Trace::Short) => Shown::All(Form::Short),
+        Some(Trace::Full) => Shown::All(Form::Full),
+    }
 }

@@ -2,9 +2,9 @@
 
 use crate::args::choices::Color;
 use crate::args::{Common, Export, ExportForm};
-use crate::commands::replay::recording::filmed;
 use crate::exit::Exit;
 use crate::output::Output;
+use crate::replay::recorded_run::filmed;
 use whitewater_report::events;
 use whitewater_report::export::{chrome, mermaid, svg};
 use whitewater_systems::Listed;

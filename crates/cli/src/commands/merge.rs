@@ -1,8 +1,8 @@
 //! `merge`: merges the reports of a campaign's shards into one.
 
 use crate::args::{Common, Merge};
-use crate::commands::fuzz::identity::checksum;
-use crate::commands::regressions::save;
+use crate::campaign::identity::checksum;
+use crate::campaign::retry::regressions::save;
 use crate::exit::Exit;
 use crate::files::{files_below, read_written};
 use crate::output::campaign::{Told, env};

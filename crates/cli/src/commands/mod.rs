@@ -1,4 +1,4 @@
-//! One module for each subcommand.
+//! One module for each subcommand. None imports another: what they share is outside this folder.
 
 pub(crate) mod check;
 pub(crate) mod explore;
@@ -9,7 +9,6 @@ pub(crate) mod judge;
 pub(crate) mod list;
 pub(crate) mod merge;
 pub(crate) mod new;
-pub(crate) mod regressions;
 pub(crate) mod replay;
 pub(crate) mod report;
 pub(crate) mod run;

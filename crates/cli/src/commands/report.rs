@@ -2,11 +2,11 @@
 
 use crate::args::choices::Color;
 use crate::args::{Common, OneRun, Report, Which};
-use crate::commands::replay::recording::filmed;
 use crate::exit::Exit;
 use crate::files::read_written;
 use crate::input::systems::find_system;
 use crate::output::Output;
+use crate::replay::recorded_run::filmed;
 use crate::say;
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -2,13 +2,13 @@
 
 use crate::args::choices::Format;
 use crate::args::{Common, Why};
-use crate::commands::replay::selection::{Selection, exemption_notes, exit_of};
-use crate::commands::replay::{capsule_of, needed_in_words};
 use crate::exit::Exit;
 use crate::input::load::Loaded;
 use crate::input::single_run;
 use crate::input::systems::told;
 use crate::output::{Output, spare_inputs};
+use crate::replay::capsule::{capsule_of, needed_in_words};
+use crate::replay::selection::{Selection, exemption_notes, exit_of};
 use std::slice;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::replay::replay as run_again;

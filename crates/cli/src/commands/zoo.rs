@@ -6,7 +6,7 @@
 use crate::args::choices::Format;
 use crate::args::{CAMPAIGNS, Common, STORIES, Zoo};
 use crate::atomic_file::ready;
-use crate::commands::shrink::{FOR_THE_WORST, second_attempt};
+use crate::campaign::shrink::{FOR_THE_WORST, second_attempt};
 use crate::exit::Exit;
 use crate::input::load::{Wanted, load};
 use crate::input::systems::bug_help;

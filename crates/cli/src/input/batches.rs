@@ -18,6 +18,9 @@ use whitewater_systems::Listed;
 /// The seed to use if neither the scenario nor the user sets one.
 const DEFAULT_SEED: u64 = 1;
 
+/// The number of seeds if only the first is known.
+pub(crate) const SEEDS: u64 = 1_000;
+
 /// Loads the requested scenarios and checks the other arguments.
 pub(crate) fn prepare(
     runs: &Runs,
@@ -44,6 +47,22 @@ pub(crate) fn prepare(
         loaded.iter().flat_map(Loaded::warnings).for_each(say);
     }
     Ok(loaded)
+}
+
+/// Returns an error if two scenarios have the same name, because the names of capsules are made from it.
+pub(crate) fn with_unique_names(loaded: Vec<Loaded>) -> Result<Vec<Loaded>, Exit> {
+    let same = |(place, one): (usize, &Loaded)| {
+        let other = loaded[..place].iter().find(|other| other.scenario.name() == one.scenario.name())?;
+        Some(format!("error: {} and {} both have the name `{}`", other.file, one.file, one.scenario.name()))
+    };
+    match loaded.iter().enumerate().find_map(same) {
+        None => Ok(loaded),
+        Some(error) => {
+            say(error);
+            say("help: give each scenario a unique `name`; capsule file names are derived from it");
+            Err(Exit::Usage)
+        }
+    }
 }
 
 /// A requested scenario.

@@ -1,11 +1,11 @@
 //! Writes the capsule of a counterexample, and explains it.
 
-use crate::commands::replay::story_of;
 use crate::exit::Exit;
 use crate::input::load::load_file;
 use crate::input::single_run;
 use crate::output::report_folder::Folder;
 use crate::output::verdict_on;
+use crate::replay::capsule::story_of;
 use crate::say;
 use std::fs;
 use std::path::Path;

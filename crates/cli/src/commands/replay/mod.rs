@@ -3,72 +3,33 @@
 pub(crate) mod completion;
 pub(crate) mod debugger;
 mod pause;
-pub(crate) mod recording;
-pub(crate) mod selection;
 
-use crate::args::choices::Format;
+use crate::args::choices::{Format, shown};
 use crate::args::{Common, Replay};
 use crate::commands::replay::debugger::{Script, Session, is_wanted};
-use crate::commands::replay::selection::{Selection, exemption_notes, exit_of};
-use crate::commands::run::node_logs::{log_of, note_hidden_lines};
-use crate::commands::run::printer::shown;
 use crate::exit::Exit;
-use crate::input::load::{Loaded, load_file};
 use crate::input::single_run;
 use crate::input::systems::told;
 use crate::output::{Output, spare_inputs};
+use crate::replay::capsule::{Capsule, capsule_of, needed_in_words};
+use crate::replay::node_logs::{log_of, note_hidden_lines};
+use crate::replay::selection::{Selection, exemption_notes, exit_of};
 use crate::say;
-use std::path::Path;
 use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::debug::Debugger;
 use whitewater_campaign::replay::{Replay as Replayed, replay as run_again};
-use whitewater_campaign::shrink::needs_of_capsule;
 use whitewater_campaign::summary::Summary;
-use whitewater_campaign::why::Story;
 use whitewater_report::debug::result;
 use whitewater_report::entry::{Talk, result_with_logs};
 use whitewater_report::failure::{Shown, all_blocks_with_logs};
 use whitewater_report::line::Columns;
 use whitewater_report::replayed::Replayed as Report;
 use whitewater_report::result::{Status, TestReport};
-use whitewater_report::shrunk::needs;
-use whitewater_report::subject::{Asked, Subject};
-use whitewater_sim::ladder::{Ladder, decode};
+use whitewater_report::subject::Subject;
 use whitewater_sim::memory;
-use whitewater_sim::scenario::Seeds;
-use whitewater_sim::scenario::found::Found;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::Listed;
-
-/// A scenario that records a finding.
-pub(crate) struct Capsule {
-    pub(crate) loaded: Loaded,
-    pub(crate) found: Found,
-    pub(crate) ladder: Option<Ladder>,
-    pub(crate) seed: u64,
-}
-
-impl Capsule {
-    /// The scenario with its seed and system, ready to run.
-    pub(crate) fn batch<'a>(
-        &'a self,
-        overrides: &'a Overrides,
-        program: &str,
-        systems: &[Listed],
-    ) -> Result<Batch<'a>, Exit> {
-        single_run::batch(&self.loaded, self.seed, overrides, program, systems)
-    }
-
-    /// The same run, in the form for reports.
-    pub(crate) fn subject(&self, program: &str) -> Subject {
-        single_run::subject(
-            &self.loaded,
-            self.seed,
-            Asked { program: program.to_owned(), ..Asked::default() },
-        )
-    }
-}
 
 /// Runs the command `replay`.
 pub(crate) fn replay(replay: &Replay, common: &Common, program: &str, systems: &[Listed]) -> Exit {
@@ -145,42 +106,6 @@ fn debug_scenario(
     output.page(&result(&debugger.recording().verdict));
     Session::new(debugger, &mut output, &replay.which.file).run(&script);
     output.finish().map(|()| exit)
-}
-
-/// Returns the capsule in a scenario. Prints a message if it is not one.
-pub(crate) fn capsule_of(loaded: Loaded, quiet: bool, program: &str) -> Result<Capsule, Exit> {
-    let wrong = |what: &str| {
-        say(format_args!("error: {}: {what}", loaded.file));
-        Exit::Usage
-    };
-    let Some(found) = loaded.scenario.found().cloned() else {
-        let file = &loaded.file;
-        return Err(wrong(&format!(
-            "not a capsule: it has no `found` section; add -i to debug it, or run it: `{program} run {file}`"
-        )));
-    };
-    let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = loaded.scenario.seeds() else {
-        return Err(wrong("invalid capsule: it has no `seed`"));
-    };
-    if !quiet {
-        loaded.warnings().for_each(say);
-    }
-    let ladder = found.ladder.as_deref().and_then(decode);
-    Ok(Capsule { found, ladder, seed, loaded })
-}
-
-/// Describes the faults that the violation needs.
-pub(crate) fn needed_in_words(capsule: &Capsule, batch: &Batch<'_>) -> Option<Vec<String>> {
-    needs_of_capsule(&capsule.found, batch).map(|places| needs(&batch.plan(capsule.seed), &places))
-}
-
-/// The verdict and the explanation for a capsule. `None` if its run differs from the recorded one.
-pub(crate) fn story_of(file: &Path, program: &str, systems: &[Listed]) -> Option<(Verdict, Story)> {
-    let capsule = capsule_of(load_file(file, None).ok()?, true, program).ok()?;
-    let overrides = Overrides::default();
-    let batch = capsule.batch(&overrides, program, systems).ok()?;
-    let again = run_again(&batch, &capsule.found, capsule.ladder.as_ref()).ok()?;
-    again.is_same().then_some((again.verdict, again.story))
 }
 
 fn print(

@@ -1,10 +1,10 @@
 //! `replay --pause-at`: executes a run exactly once, and stops before a step for pdb, Delve or gdb.
 
-use crate::commands::replay::selection::{Selection, exemption_notes, exit_of};
 use crate::exit::Exit;
 use crate::input::single_run::refuse;
 use crate::output::Output;
 use crate::program::attach::{trap_if_debugged, wait_for_debugger};
+use crate::replay::selection::{Selection, exemption_notes, exit_of};
 use crate::say;
 use std::ops::ControlFlow;
 use whitewater_campaign::batch::Batch;

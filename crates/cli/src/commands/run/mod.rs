@@ -1,7 +1,6 @@
 //! `run`: runs scenarios and prints the result of each.
 
 pub(crate) mod event_files;
-pub(crate) mod node_logs;
 pub(crate) mod printer;
 
 use crate::args::choices::{Stop, Trace};
@@ -9,10 +8,11 @@ use crate::args::{Common, Run};
 use crate::commands::run::event_files::Exports;
 use crate::commands::run::printer::Printer;
 use crate::exit::Exit;
-use crate::input::batches::{Row, prepare, rows, seeds_of};
+use crate::input::batches::{Row, SEEDS, prepare, rows, seeds_of};
 use crate::output::Output;
 use crate::output::campaign::env;
 use crate::output::progress::Progress;
+use crate::replay::node_logs;
 use crate::say;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -27,9 +27,6 @@ use whitewater_report::subject::{Asked, announcement};
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Keep;
 use whitewater_systems::Listed;
-
-/// The number of seeds if only the first is known.
-pub(crate) const SEEDS: u64 = 1_000;
 
 /// Runs the command `run`.
 pub(crate) fn run(run: &Run, common: &Common, program: &str, systems: &[Listed], stop: &AtomicBool) -> Exit {

@@ -1,11 +1,11 @@
 //! Prints the results of `run`: a line for each scenario, in order, as soon as it ends; then the failures.
 
-use crate::args::choices::{RunFormat, Trace};
+use crate::args::choices::{RunFormat, shown};
 use crate::args::{Common, Github, Run};
-use crate::commands::run::node_logs::log_of;
 use crate::exit::Exit;
 use crate::input::batches::Row;
 use crate::output::Output;
+use crate::replay::node_logs::log_of;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::administered::administered;
 use whitewater_report::entry::{Talk, result_with_logs};
@@ -17,7 +17,7 @@ use whitewater_report::page::Page;
 use whitewater_report::result::TestReport;
 use whitewater_report::subject::Subject;
 use whitewater_report::totals::{repeated, seen, sum};
-use whitewater_report::trace::{Form, LogSource};
+use whitewater_report::trace::LogSource;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::Verdict;
 
@@ -103,17 +103,6 @@ impl<'a> Printer<'a> {
         let taken = self.format != RunFormat::Human && self.output.is_standard();
         let written = self.output.finish_result();
         written.and(self.github.tell(taken, report))
-    }
-}
-
-/// The amount of the trace to show for these options.
-pub(crate) fn shown(trace: Option<Trace>, verbose: bool) -> Shown {
-    match trace {
-        None if verbose => Shown::LastLines,
-        None => Shown::Story,
-        Some(Trace::None) => Shown::Nothing,
-        Some(Trace::Short) => Shown::All(Form::Short),
-        Some(Trace::Full) => Shown::All(Form::Full),
     }
 }
 

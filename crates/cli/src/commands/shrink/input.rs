@@ -2,11 +2,11 @@
 
 use crate::args::{Common, Shrink};
 use crate::atomic_file::write;
-use crate::commands::replay::selection::Selection;
 use crate::exit::Exit;
 use crate::input::load::Loaded;
 use crate::input::single_run::refuse;
 use crate::output::{spare_inputs, verdict_on};
+use crate::replay::selection::Selection;
 use crate::say;
 use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};

@@ -5,12 +5,11 @@ mod gaps;
 mod record;
 
 use crate::args::{Common, Test};
-use crate::commands::fuzz::engine::{Campaign, Hooks, jobs};
-use crate::commands::fuzz::with_unique_names;
-use crate::commands::regressions::{self, Retried, Target};
+use crate::campaign::engine::{Campaign, Hooks, jobs};
+use crate::campaign::retry::regressions::{self, Retried, Target};
 use crate::commands::test::budget::Budget;
 use crate::exit::Exit;
-use crate::input::batches::{Row, prepare, rows};
+use crate::input::batches::{Row, prepare, rows, with_unique_names};
 use crate::input::load::Loaded;
 use crate::input::overrides::{has_default_conditions, own_system};
 use crate::input::systems::selected;

@@ -1,8 +1,8 @@
 //! Measures the identity of the system under test: checksums of its files, and digests of reference runs.
 
 use crate::args::Common;
+use crate::campaign::retry::rerun::rerun;
 use crate::command_line;
-use crate::commands::fuzz::rerun::rerun;
 use crc32fast::Hasher;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};

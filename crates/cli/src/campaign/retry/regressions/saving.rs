@@ -5,8 +5,8 @@
 
 use crate::args::Common;
 use crate::atomic_file::{ready, write};
-use crate::commands::fuzz::attempts::own_plan;
-use crate::commands::regressions::folder::{location, original_of};
+use crate::campaign::retry::attempts::own_plan;
+use crate::campaign::retry::regressions::folder::{location, original_of};
 use crate::exit::Exit;
 use crate::files::{find, read};
 use crate::output::capsule_store::file_name;

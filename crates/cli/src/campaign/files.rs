@@ -2,7 +2,7 @@
 
 use crate::args::Fuzz;
 use crate::args::choices::Journal as Wanted;
-use crate::commands::fuzz::journal::{Journal, Leftover, leftovers};
+use crate::campaign::journal::{Journal, Leftover, leftovers};
 use crate::exit::Exit;
 use crate::input::batches::Row;
 use crate::output::capsule_store::CapsuleStore;

@@ -1,6 +1,6 @@
 //! Runs a few seeds beside a campaign, under the same watchdog, without writing any file.
 
-use crate::commands::fuzz::watchdog::hunt;
+use crate::campaign::watchdog::hunt;
 use crate::output::progress::Pace;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};

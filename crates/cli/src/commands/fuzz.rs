@@ -1,22 +1,9 @@
 //! `fuzz`: runs many seeds, and writes a capsule for each group of failures.
 
-pub(crate) mod attempts;
-pub(crate) mod checkpoint;
-pub(crate) mod engine;
-pub(crate) mod files;
-pub(crate) mod identity;
-pub(crate) mod journal;
-pub(crate) mod nearby;
-pub(crate) mod rerun;
-pub(crate) mod saved_failures;
-pub(crate) mod state;
-pub(crate) mod watchdog;
-
 use crate::args::{Common, Fuzz};
-use crate::commands::fuzz::engine::Campaign;
-use crate::commands::run::SEEDS;
+use crate::campaign::engine::Campaign;
 use crate::exit::Exit;
-use crate::input::batches::{Row, prepare, rows, seeds_of};
+use crate::input::batches::{Row, SEEDS, prepare, rows, seeds_of, with_unique_names};
 use crate::input::load::Loaded;
 use crate::say;
 use std::sync::atomic::AtomicBool;
@@ -50,22 +37,6 @@ fn seeds(fuzz: &Fuzz) -> SeedRange {
     let count = fuzz.limit.is_none().then_some(SEEDS);
     let default = || SeedRange::new(1, count.unwrap_or(u64::MAX)).expect("there is a seed");
     fuzz.seed.map(SeedRange::one).or_else(|| seeds_of(fuzz.seeds, count)).unwrap_or_else(default)
-}
-
-/// Returns an error if two scenarios have the same name, because the names of capsules are made from it.
-pub(crate) fn with_unique_names(loaded: Vec<Loaded>) -> Result<Vec<Loaded>, Exit> {
-    let same = |(place, one): (usize, &Loaded)| {
-        let other = loaded[..place].iter().find(|other| other.scenario.name() == one.scenario.name())?;
-        Some(format!("error: {} and {} both have the name `{}`", other.file, one.file, one.scenario.name()))
-    };
-    match loaded.iter().enumerate().find_map(same) {
-        None => Ok(loaded),
-        Some(error) => {
-            say(error);
-            say("help: give each scenario a unique `name`; capsule file names are derived from it");
-            Err(Exit::Usage)
-        }
-    }
 }
 
 /// Prints what will run.

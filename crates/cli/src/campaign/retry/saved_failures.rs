@@ -1,6 +1,6 @@
 //! Retries the saved failures of a campaign's scenarios, systems and bugs before the campaign starts.
 
-use crate::commands::fuzz::attempts::{
+use crate::campaign::retry::attempts::{
     Attempt, Attempted, Outcome, SavedFailure, attempt_all, original_plan, own_plan,
 };
 use crate::exit::Exit;

@@ -1,7 +1,7 @@
 //! The checkpoint from which `fuzz --resume` continues: the document of the campaign so far, with its identity.
 
 use crate::atomic_file::write;
-use crate::commands::fuzz::saved_failures::Retried;
+use crate::campaign::retry::saved_failures::Retried;
 use crate::files::read_written;
 use crate::output::capsule_store::file_name;
 use crate::output::report_folder::Folder;

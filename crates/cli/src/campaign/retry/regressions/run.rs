@@ -1,9 +1,11 @@
 //! Runs the regression tests on the current system, whatever system they were recorded with.
 
 use crate::args::{Changes, Common};
-use crate::commands::fuzz::attempts::{Attempt, Outcome, SavedFailure, attempt_all, original_plan, own_plan};
-use crate::commands::fuzz::rerun::Rerun;
-use crate::commands::regressions::folder::{DEFAULT, Stored, load, location};
+use crate::campaign::retry::attempts::{
+    Attempt, Outcome, SavedFailure, attempt_all, original_plan, own_plan,
+};
+use crate::campaign::retry::regressions::folder::{DEFAULT, Stored, load, location};
+use crate::campaign::retry::rerun::Rerun;
 use crate::output::report_folder::Folder;
 use crate::say;
 use std::path::Path;

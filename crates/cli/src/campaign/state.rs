@@ -1,9 +1,9 @@
 //! What a campaign knows besides its runs: its identity, its saved failures and its checkpoint. Builds its reports.
 
 use crate::args::Common;
-use crate::commands::fuzz::checkpoint;
-use crate::commands::fuzz::identity;
-use crate::commands::fuzz::saved_failures::{Retried, retry};
+use crate::campaign::checkpoint;
+use crate::campaign::identity;
+use crate::campaign::retry::saved_failures::{Retried, retry};
 use crate::exit::Exit;
 use crate::input::batches::Row;
 use crate::output::capsule_store::{CapsuleStore, Protected, file_name};

@@ -2,12 +2,11 @@
 
 use crate::args::choices::Stop;
 use crate::args::{Common, Fuzz};
-use crate::commands::fuzz::attempts::own_plan;
-use crate::commands::fuzz::files::CampaignFiles;
-use crate::commands::fuzz::state::CampaignState;
-use crate::commands::fuzz::watchdog::{Meanwhile, hunt};
-use crate::commands::replay::story_of;
-use crate::commands::shrink::shrink_group;
+use crate::campaign::files::CampaignFiles;
+use crate::campaign::retry::attempts::own_plan;
+use crate::campaign::shrink::shrink_group;
+use crate::campaign::state::CampaignState;
+use crate::campaign::watchdog::{Meanwhile, hunt};
 use crate::exit::Exit;
 use crate::files::read_written;
 use crate::input::batches::Row;
@@ -15,6 +14,7 @@ use crate::output::Output;
 use crate::output::campaign::{Live, Told, env};
 use crate::output::progress::Pace;
 use crate::output::report_folder::schema_from;
+use crate::replay::capsule::story_of;
 use crate::say;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -3,8 +3,8 @@
 //! A shrunk capsule ends right after its violation and scripts every event, so an unrelated change can make it
 //! pass while the bug remains. It counts as no longer reproducing only after every [`Attempt`] has passed.
 
-use crate::commands::fuzz::nearby::{is_within_fault_model, variation};
-use crate::commands::fuzz::rerun::{Rerun, rerun_with_causes};
+use crate::campaign::retry::nearby::{is_within_fault_model, variation};
+use crate::campaign::retry::rerun::{Rerun, rerun_with_causes};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{MakeRunner, Overrides};
