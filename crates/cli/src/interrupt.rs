@@ -3,8 +3,8 @@
 //! ends the process.
 
 use crate::exit::Exit;
+use crate::output::say;
 use crate::program::end_all;
-use crate::say;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

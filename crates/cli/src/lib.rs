@@ -49,6 +49,7 @@ pub use test_api::assert_suite;
 
 use crate::args::{Args, Command, Github};
 use crate::exit::Exit;
+use crate::output::say;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
@@ -59,7 +60,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::atomic_file;
-use whitewater_report::words::tame;
 use whitewater_systems::Listed;
 
 /// Runs the command for these systems, with the arguments and signals of this process.
@@ -201,10 +201,4 @@ fn refuse(refusal: &clap::Error, first_steps: &str) -> Exit {
     let help = help::wrapped(&styled(output::is_colored(&stdout())), help::width(&Term::stdout()));
     let said = write!(stdout(), "{help}");
     said.map_or_else(|error| output::verdict_on("standard output", &error), |()| Exit::Held)
-}
-
-/// Prints a message to standard error, without control characters. An error here is ignored, because it could not be
-/// reported.
-fn say(message: impl std::fmt::Display) {
-    let _ = writeln!(stderr(), "{}", output::escape_ci_commands(&tame(message.to_string())));
 }

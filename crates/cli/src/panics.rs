@@ -3,7 +3,7 @@
 //!
 //! Which of the two it is only becomes clear when the panic is caught. Until then its message and place are kept.
 
-use crate::say;
+use crate::output::say;
 use std::any::Any;
 use std::collections::VecDeque;
 use std::panic::PanicHookInfo;

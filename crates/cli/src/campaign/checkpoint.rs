@@ -5,7 +5,7 @@ use crate::campaign::retry::saved_failures::Retried;
 use crate::files::read_written;
 use crate::output::capsule_store::file_name;
 use crate::output::report_folder::Folder;
-use crate::say;
+use crate::output::say;
 use std::io::{self, ErrorKind};
 use whitewater_campaign::group::Group;
 use whitewater_report::caught::Fate;

@@ -8,7 +8,7 @@ use crate::exit::Exit;
 use crate::input::batches::Row;
 use crate::output::capsule_store::{CapsuleStore, Protected, file_name};
 use crate::output::report_folder::Folder;
-use crate::say;
+use crate::output::say;
 use std::cell::OnceCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::fuzz::{Begun, CauseCounts, CauseLog, How, Job, Results};

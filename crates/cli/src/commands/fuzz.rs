@@ -5,7 +5,7 @@ use crate::campaign::engine::Campaign;
 use crate::exit::Exit;
 use crate::input::batches::{Row, SEEDS, prepare, rows, seeds_of, with_unique_names};
 use crate::input::load::Loaded;
-use crate::say;
+use crate::output::say;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use whitewater_campaign::fuzz::How;

@@ -5,9 +5,8 @@
 use crate::args::Init;
 use crate::args::choices::Color;
 use crate::exit::Exit;
-use crate::output::Output;
+use crate::output::{Output, say};
 use crate::project::scaffold::scaffold;
-use crate::say;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

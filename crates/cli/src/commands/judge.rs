@@ -5,8 +5,7 @@ use crate::args::{Common, Judge};
 use crate::exit::Exit;
 use crate::files::error::Trouble;
 use crate::files::{is_among, is_standard, read_history};
-use crate::output::Output;
-use crate::say;
+use crate::output::{Output, say};
 use std::slice;
 use whitewater_report::judged::{Brought, Judged, Options, Report, Unreadable};
 

@@ -6,7 +6,7 @@ use crate::files::file_kind::{is_scenario, other};
 use crate::files::names::folder_named;
 use crate::files::{Found, SCHEMA, Search, find, one};
 use crate::input::overrides::Values;
-use crate::say;
+use crate::output::say;
 use std::path::{Path, PathBuf};
 use std::vec;
 use whitewater_sim::scenario::Scenario;

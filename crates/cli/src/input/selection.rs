@@ -2,7 +2,7 @@
 
 use crate::args::Changes;
 use crate::exit::Exit;
-use crate::say;
+use crate::output::say;
 use whitewater_sim::predicate::nearest;
 use whitewater_systems::Listed;
 use whitewater_systems::bugs::SYSTEM;

@@ -3,7 +3,7 @@
 use crate::exit::Exit;
 use crate::input::load::Loaded;
 use crate::input::systems::{find_system, must_fit, no_such_system, told};
-use crate::say;
+use crate::output::say;
 use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;

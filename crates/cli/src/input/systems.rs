@@ -4,7 +4,7 @@ use crate::exit::Exit;
 use crate::files::error::Trouble;
 use crate::input::load::Loaded;
 use crate::input::selection::OPTIONAL;
-use crate::say;
+use crate::output::say;
 use whitewater_campaign::batch::{Batch, MakeRunner, Overrides};
 use whitewater_campaign::fit;
 use whitewater_report::subject::quoted;

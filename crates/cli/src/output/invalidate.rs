@@ -4,7 +4,7 @@ use crate::atomic_file::write;
 use crate::files::read_written;
 use crate::output::campaign::env;
 use crate::output::report_folder::{Folder, SHEETS};
-use crate::say;
+use crate::output::say;
 use std::fs::{self, File};
 use std::path::Path;
 use std::time::Instant;

@@ -15,14 +15,15 @@ use crate::args::choices::Color;
 use crate::exit::Exit;
 use crate::files::{is_among, is_standard};
 use crate::output::destination::Place;
-use crate::say;
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
 use std::env;
-use std::io::{self, ErrorKind};
+use std::fmt::Display;
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use whitewater_report::page::{Page, Style};
+use whitewater_report::words::tame;
 
 /// The destination of the results.
 pub(crate) struct Output {
@@ -107,6 +108,12 @@ impl Output {
     pub(crate) fn end(self, exit: Exit) -> Exit {
         self.finish().err().unwrap_or(exit)
     }
+}
+
+/// Prints a message to standard error, without control characters. An error here is ignored, because it could not be
+/// reported.
+pub(crate) fn say(message: impl Display) {
+    let _ = writeln!(io::stderr(), "{}", escape_ci_commands(&tame(message.to_string())));
 }
 
 /// Returns true if a stream gets colours by default. `CLICOLOR_FORCE=0` must not force colours, although anstream

@@ -2,7 +2,7 @@
 
 use crate::args::Common;
 use crate::args::choices::ProgressForm;
-use crate::say;
+use crate::output::say;
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, stderr};

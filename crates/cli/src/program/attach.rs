@@ -1,6 +1,6 @@
 //! Holds a run while the user attaches a native debugger.
 
-use crate::say;
+use crate::output::say;
 use std::io::stdin;
 
 /// Prints how to attach to the process that hosts the nodes, and waits for Enter.

@@ -1,10 +1,10 @@
 //! Starts an external program and exchanges lines with it, within limits on time and size.
 
+use crate::output::say;
 use crate::program::attach::wait_for_debugger;
 use crate::program::group::Group;
 use crate::program::pipes::{Input, Output};
 use crate::program::stderr::Stderr;
-use crate::say;
 use crate::timeouts::Timeouts;
 use std::io::{self, BufRead, BufReader, ErrorKind};
 #[cfg(unix)]

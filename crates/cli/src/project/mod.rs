@@ -1,6 +1,5 @@
 //! The project file, `whitewater.toml`: the system that a repository tests, and how.
 
-pub(crate) mod build;
 pub(crate) mod discover;
 pub(crate) mod options;
 mod parse;

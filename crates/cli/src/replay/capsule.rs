@@ -3,7 +3,7 @@
 use crate::exit::Exit;
 use crate::input::load::{Loaded, load_file};
 use crate::input::single_run;
-use crate::say;
+use crate::output::say;
 use std::path::Path;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::replay::replay as run_again;

@@ -1,7 +1,7 @@
 //! Fetches the nodes' log lines for a run that is displayed. Ordinary runs do not record them.
 
+use crate::output::say;
 use crate::program::has_logged;
-use crate::say;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::film::run_with_log;
 use whitewater_check::property::Property;

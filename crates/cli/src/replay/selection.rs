@@ -6,7 +6,7 @@ use crate::input::load::{Loaded, load_file};
 use crate::input::overrides::Values;
 use crate::input::single_run;
 use crate::input::systems::told;
-use crate::say;
+use crate::output::say;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_report::exemptions::notes;
 use whitewater_report::page::{Page, Style};

@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::files::{find, read};
 use crate::output::capsule_store::{Protected, Size, file_name};
 use crate::output::report_folder::Folder;
-use crate::say;
+use crate::output::say;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;

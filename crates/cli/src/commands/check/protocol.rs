@@ -3,7 +3,7 @@
 use crate::exit::Exit;
 use crate::input::load::load_file;
 use crate::input::overrides::Values;
-use crate::say;
+use crate::output::say;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;

@@ -2,10 +2,9 @@
 
 use crate::exit::Exit;
 use crate::input::single_run::refuse;
-use crate::output::Output;
+use crate::output::{Output, say};
 use crate::program::attach::{trap_if_debugged, wait_for_debugger};
 use crate::replay::selection::{Selection, exemption_notes, exit_of};
-use crate::say;
 use std::ops::ControlFlow;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::failure::counterpart;

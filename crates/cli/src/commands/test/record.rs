@@ -2,9 +2,8 @@
 
 use crate::exit::Exit;
 use crate::files::read;
-use crate::output::verdict_on;
+use crate::output::{say, verdict_on};
 use crate::project::Project;
-use crate::say;
 use std::collections::{BTreeMap, BTreeSet};
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
 use whitewater_campaign::atomic_file;

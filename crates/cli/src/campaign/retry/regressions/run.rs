@@ -7,7 +7,7 @@ use crate::campaign::retry::attempts::{
 use crate::campaign::retry::regressions::folder::{DEFAULT, Stored, load, location};
 use crate::campaign::retry::rerun::Rerun;
 use crate::output::report_folder::Folder;
-use crate::say;
+use crate::output::say;
 use std::path::Path;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,7 @@
 //! Everything that precedes a command: applying the project file, building, and starting the program.
 
+mod build;
+
 use crate::args::choices::Topic;
 use crate::args::{Args, Command, Common};
 use crate::exit::Exit;
@@ -8,10 +10,11 @@ use crate::files::one;
 use crate::input::overrides::own_system;
 use crate::input::systems::selected;
 use crate::output::invalidate::invalidate;
-use crate::project::build::build;
+use crate::output::say;
 use crate::project::discover::{discover, in_subfolder};
 use crate::project::{FILE_NAME, Project};
-use crate::{Asked, program, say};
+use crate::startup::build::build;
+use crate::{Asked, program};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use whitewater_report::subject::quoted;

@@ -1,8 +1,8 @@
 //! Runs the project's build command.
 
 use crate::exit::Exit;
+use crate::output::say;
 use crate::project::Project;
-use crate::say;
 use std::io;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// # Errors
 ///
 /// Prints a message and returns an exit code if it fails or is interrupted.
-pub(crate) fn build(project: &Project, quiet: bool, stop: &AtomicBool) -> Result<(), Exit> {
+pub(super) fn build(project: &Project, quiet: bool, stop: &AtomicBool) -> Result<(), Exit> {
     let Some(script) = &project.build else { return Ok(()) };
     if !quiet {
         say(format_args!("Building: {script}"));
