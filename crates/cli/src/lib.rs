@@ -22,7 +22,7 @@
 //! | `suite`, `test_api` | the scenarios of `test`, and its entry point for `cargo test` |
 //! | `program`, `command_line`, `timeouts` | an external program, its command and time limits |
 //! | `output` | the terminal, progress, GitHub Actions and the report folder |
-//! | [`exit`], `interrupt`, `panics` | exit codes, signals and panics |
+//! | `error`, [`exit`], `interrupt`, `panics` | errors, exit codes, signals and panics |
 //!
 //! Only this crate prints to the terminal and reads the real time.
 
@@ -30,6 +30,7 @@ mod args;
 mod campaign;
 mod command_line;
 mod commands;
+mod error;
 pub mod exit;
 mod files;
 mod help;
@@ -48,8 +49,9 @@ mod timeouts;
 pub use test_api::assert_suite;
 
 use crate::args::{Args, Command, Github};
+use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::say;
+use crate::output::{print_error, say};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
@@ -66,7 +68,7 @@ use whitewater_systems::Listed;
 #[must_use]
 pub fn main_with(systems: &[Listed]) -> ExitCode {
     panics::keep_quiet();
-    let exit = parse(std::env::args_os(), systems).map(|mut asked| {
+    let exit = with_arguments(std::env::args_os(), systems, |mut asked| {
         if asked.program != "whitewater" && std::env::var_os("CARGO").is_some() {
             // `cargo run` started a program that is not on anybody's path.
             asked.program = "cargo run --".to_owned();
@@ -75,13 +77,13 @@ pub fn main_with(systems: &[Listed]) -> ExitCode {
         let stop = interrupt::flag(asked.args.command.has_results_on_the_way());
         prepare(asked, systems, &stop)
     });
-    ExitCode::from(exit.unwrap_or_else(|exit| exit).code())
+    ExitCode::from(exit.code())
 }
 
 /// Runs the command with these arguments. The first one is the name of the program. Raising `stop` ends the command
 /// like a signal.
 pub fn command(args: impl IntoIterator<Item = OsString>, systems: &[Listed], stop: &AtomicBool) -> Exit {
-    parse(args, systems).map_or_else(|exit| exit, |asked| prepare(asked, systems, stop))
+    with_arguments(args, systems, |asked| prepare(asked, systems, stop))
 }
 
 /// The parsed command line.
@@ -93,12 +95,20 @@ struct Asked {
     default_report_dir: bool,
 }
 
-fn parse(args: impl IntoIterator<Item = OsString>, systems: &[Listed]) -> Result<Asked, Exit> {
+/// Passes the parsed command line to `run`, unless it is invalid or only requests help.
+fn with_arguments(
+    args: impl IntoIterator<Item = OsString>,
+    systems: &[Listed],
+    run: impl FnOnce(Asked) -> Exit,
+) -> Exit {
     let args: Vec<OsString> = args.into_iter().collect();
     let program = args::program(args.first());
-    let refused = |refusal| refuse(&refusal, &first_steps(&program, systems));
-    let matches = Args::command().try_get_matches_from(args).map_err(refused)?;
-    let mut args = Args::from_arg_matches(&matches).map_err(refused)?;
+    parse(args, program.clone()).map_or_else(|refusal| refuse(&refusal, &first_steps(&program, systems)), run)
+}
+
+fn parse(args: Vec<OsString>, program: String) -> Result<Asked, clap::Error> {
+    let matches = Args::command().try_get_matches_from(args)?;
+    let mut args = Args::from_arg_matches(&matches)?;
     let source = || matches.subcommand()?.1.value_source("report_dir");
     let default_report_dir =
         args.command.report_dir().is_some() && source() == Some(ValueSource::DefaultValue);
@@ -112,14 +122,14 @@ fn prepare(mut asked: Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
             .and_then(|()| startup::start_systems(&mut asked, systems));
         let systems = match started {
             Ok(systems) => systems,
-            Err(exit) => return exit,
+            Err(error) => return print_error(error),
         };
         asked.args.common.unused_project = startup::unused_project(&mut asked.args, &systems);
         // A campaign can take hours, so its user needs to know now. A reader of a CI log looks at the end.
         if matches!(asked.args.command, Command::Test(_) | Command::Fuzz(_)) {
             startup::warn_of_unused_project(&asked.args.common);
         }
-        let exit = obey(&asked, &systems, stop);
+        let exit = obey(&asked, &systems, stop).unwrap_or_else(print_error);
         if exit == Exit::Held {
             startup::warn_of_unused_project(&asked.args.common);
         }
@@ -134,7 +144,7 @@ fn prepare(mut asked: Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
     })
 }
 
-fn obey(asked: &Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
+fn obey(asked: &Asked, systems: &[Listed], stop: &AtomicBool) -> Result<Exit, Error> {
     let Asked { program, args: Args { common, command }, .. } = asked;
     match command {
         Command::Test(test) => commands::test::test(test, common, program, systems, stop),
@@ -176,8 +186,8 @@ fn first_steps(program: &str, systems: &[Listed]) -> String {
     format!("To get started:{}", steps.collect::<String>())
 }
 
-fn missing_scenario(first_steps: &str) -> String {
-    format!("error: missing a scenario or a folder of scenarios\n\n{first_steps}")
+fn missing_scenario(first_steps: &str) -> Error {
+    Error::usage(format!("missing a scenario or a folder of scenarios\n\n{first_steps}"))
 }
 
 /// Prints a message from clap: an error, or the requested help.
@@ -189,8 +199,7 @@ fn refuse(refusal: &clap::Error, first_steps: &str) -> Exit {
     }
     if refusal.kind() == ErrorKind::MissingRequiredArgument && refusal.to_string().contains("<SCENARIO|DIR>")
     {
-        say(missing_scenario(first_steps));
-        return Exit::Usage;
+        return print_error(missing_scenario(first_steps));
     }
     let text = refusal.render();
     let styled = |colored| if colored { text.ansi().to_string() } else { text.to_string() };
@@ -200,5 +209,5 @@ fn refuse(refusal: &clap::Error, first_steps: &str) -> Exit {
     }
     let help = help::wrapped(&styled(output::is_colored(&stdout())), help::width(&Term::stdout()));
     let said = write!(stdout(), "{help}");
-    said.map_or_else(|error| output::verdict_on("standard output", &error), |()| Exit::Held)
+    said.map_or_else(|error| print_error(output::verdict_on("standard output", &error)), |()| Exit::Held)
 }

@@ -7,13 +7,14 @@ use crate::campaign::retry::attempts::own_plan;
 use crate::campaign::shrink::shrink_group;
 use crate::campaign::state::CampaignState;
 use crate::campaign::watchdog::{Meanwhile, hunt};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::read_written;
 use crate::input::batches::Row;
 use crate::output::campaign::{Live, Told, env};
 use crate::output::progress::Pace;
 use crate::output::report_folder::schema_from;
-use crate::output::{Output, say};
+use crate::output::{Output, print_error, say};
 use crate::replay::capsule::story_of;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,7 +41,7 @@ pub(crate) trait Hooks {
     fn before(&mut self, _how: How) -> bool;
 
     /// Called with the final report, before it is written.
-    fn after(&mut self, _report: &mut TestReport) -> Result<(), Exit> {
+    fn after(&mut self, _report: &mut TestReport) -> Result<(), Error> {
         Ok(())
     }
 }
@@ -67,7 +68,7 @@ pub(crate) struct Campaign<'a> {
 
 impl Campaign<'_> {
     /// Runs the campaign and prints its report. Returns an error if it cannot start.
-    pub(crate) fn run(&self, hooks: &mut dyn Hooks) -> Result<Exit, Exit> {
+    pub(crate) fn run(&self, hooks: &mut dyn Hooks) -> Result<Exit, Error> {
         let Self { args, rows, common, program, stop, .. } = *self;
         let (began, threads, format) = (Instant::now(), args.runs.threads.count(), args.runs.results.format);
         let mut output = Output::open(args.runs.results.output.as_deref(), common.color)?;
@@ -105,7 +106,8 @@ impl Campaign<'_> {
         report.failed_fast = skips_runs || (args.fail_fast && results.has_failed_run());
         report.suggests_known_failures = common.project.is_some();
         report.record.hung = hung.iter().map(|post| files.keep_hung(&jobs[post.job], post)).collect();
-        let error = hooks.after(&mut report).err();
+        // The results are still printed after an error.
+        let error = hooks.after(&mut report).err().map(print_error);
         let env = env(threads, began);
         files.write(|store| store.folder.report(&report, &env));
         let exit = files.error.or(error).unwrap_or_else(|| report.status().into());

@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::input::batches::Row;
 use crate::output::capsule_store::CapsuleStore;
 use crate::output::report_folder::Folder;
-use crate::output::{say, verdict_on};
+use crate::output::{print_error, say, verdict_on};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -49,7 +49,8 @@ impl CampaignFiles {
 
     /// Reports an error, if it is the first one.
     pub(crate) fn check<T>(&mut self, result: io::Result<T>) -> Option<T> {
-        result.map_err(|error| _ = self.error.get_or_insert_with(|| verdict_on(&self.name, &error))).ok()
+        let print = |error| print_error(verdict_on(&self.name, &error));
+        result.map_err(|error| _ = self.error.get_or_insert_with(|| print(error))).ok()
     }
 
     /// Writes to the folder, unless there was an error before.

@@ -1,8 +1,9 @@
 //! Shrinks a capsule and stores the smallest one so far. `whitewater_campaign::shrink` does the search.
 
 use crate::atomic_file::write;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::input::load::{Loaded, load_file};
+use crate::output::print_error;
 use crate::program::{SHORT, in_time};
 use crate::replay::capsule::capsule_of;
 use std::path::Path;
@@ -51,7 +52,9 @@ pub(crate) fn shrink_group(
 ) -> std::io::Result<()> {
     let file =
         group.capsule.clone().filter(|_| !group.is_unmet_expectation() && !stop.load(Ordering::Relaxed));
-    let capsule = file.as_ref().and_then(|file| Capsule::read(Path::new(file), program, systems).ok());
+    let capsule = file
+        .as_ref()
+        .and_then(|file| Capsule::read(Path::new(file), program, systems).map_err(print_error).ok());
     let Some(capsule) = capsule.filter(|capsule| capsule.from.is_none()) else { return Ok(()) };
     let budget = if is_worst { FOR_THE_WORST } else { FOR_THE_WORST / OTHERS };
     let budget =
@@ -90,7 +93,7 @@ pub(crate) struct Capsule<'a> {
 }
 
 impl<'a> Capsule<'a> {
-    fn read(path: &'a Path, program: &str, systems: &[Listed]) -> Result<Self, Exit> {
+    fn read(path: &'a Path, program: &str, systems: &[Listed]) -> Result<Self, Error> {
         Self::new(load_file(path, None)?, path, program, systems)
     }
 
@@ -100,7 +103,7 @@ impl<'a> Capsule<'a> {
         path: &'a Path,
         program: &str,
         systems: &[Listed],
-    ) -> Result<Self, Exit> {
+    ) -> Result<Self, Error> {
         let exemptions = loaded.scenario.exemptions().clone();
         let text = loaded.scenario.text().to_owned();
         let capsule = capsule_of(loaded, true, program)?;

@@ -4,7 +4,7 @@ use crate::args::Common;
 use crate::campaign::checkpoint;
 use crate::campaign::identity;
 use crate::campaign::retry::saved_failures::{Retried, retry};
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::input::batches::Row;
 use crate::output::capsule_store::{CapsuleStore, Protected, file_name};
 use crate::output::report_folder::Folder;
@@ -91,7 +91,7 @@ impl<'a> CampaignState<'a> {
         store: &mut CapsuleStore,
         resume: bool,
         program: &str,
-    ) -> Result<Option<Begun>, Exit> {
+    ) -> Result<Option<Begun>, Error> {
         self.folder = Some(store.folder.clone());
         if self.how.shard != Shard::WHOLE {
             self.measure_behaviour();

@@ -2,6 +2,7 @@
 
 use crate::args::choices::Color;
 use crate::args::{Common, Export, ExportForm};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
 use crate::replay::recorded_run::filmed;
@@ -10,11 +11,12 @@ use whitewater_report::export::{chrome, mermaid, svg};
 use whitewater_systems::Listed;
 
 /// Runs the command `export`.
-pub(crate) fn export(export: &Export, common: &Common, program: &str, systems: &[Listed]) -> Exit {
-    try_export(export, common, program, systems).unwrap_or_else(|exit| exit)
-}
-
-fn try_export(export: &Export, common: &Common, program: &str, systems: &[Listed]) -> Result<Exit, Exit> {
+pub(crate) fn export(
+    export: &Export,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+) -> Result<Exit, Error> {
     let (filmed, exit) = filmed(&export.run, common, program, systems)?;
     let mut output = Output::open(Some(&export.run.output), Color::Never)?;
     let shown = filmed.shown();

@@ -2,9 +2,9 @@
 
 use crate::args::{Common, Fuzz};
 use crate::campaign::engine::Campaign;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::batches::{Row, SEEDS, prepare, rows, seeds_of, with_unique_names};
-use crate::input::load::Loaded;
 use crate::output::say;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -21,15 +21,12 @@ pub(crate) fn fuzz(
     program: &str,
     systems: &[Listed],
     stop: &AtomicBool,
-) -> Exit {
+) -> Result<Exit, Error> {
     let asked = fuzz.runs.asked(program);
-    let run = |loaded: Vec<Loaded>| {
-        let rows = rows(&loaded, Some(seeds(fuzz)), &asked, systems)?;
-        let mut before = |how: How| announce(&rows, how.shard, fuzz.limit, common);
-        Campaign { args: fuzz, rows: &rows, suite: None, common, program, systems, stop }.run(&mut before)
-    };
-    let loaded = prepare(&fuzz.runs, common, program, systems).and_then(with_unique_names);
-    loaded.and_then(run).unwrap_or_else(|exit| exit)
+    let loaded = with_unique_names(prepare(&fuzz.runs, common, program, systems)?)?;
+    let rows = rows(&loaded, Some(seeds(fuzz)), &asked, systems)?;
+    let mut before = |how: How| announce(&rows, how.shard, fuzz.limit, common);
+    Campaign { args: fuzz, rows: &rows, suite: None, common, program, systems, stop }.run(&mut before)
 }
 
 /// The seeds for each scenario without a fixed seed.

@@ -4,8 +4,9 @@
 
 use crate::args::Init;
 use crate::args::choices::Color;
+use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::{Output, say};
+use crate::output::Output;
 use crate::project::scaffold::scaffold;
 use std::fs;
 use std::io::ErrorKind;
@@ -27,31 +28,22 @@ const FILES: [(&str, &str); 5] = [
 ];
 
 /// Writes the crate, and prints the next commands.
-pub(crate) fn init(init: &Init) -> Exit {
+pub(crate) fn init(init: &Init) -> Result<Exit, Error> {
     let name = &init.name;
-    let source = match source(init).and_then(|source| create(name, &source).map(|()| source)) {
-        Ok(source) => source,
-        Err((message, exit)) => {
-            say(format_args!("error: {message}"));
-            return exit;
-        }
-    };
-    match Output::open(None, Color::Never) {
-        Err(exit) => exit,
-        Ok(mut output) => {
-            output.text(&format!(
-                "created the crate {name} (Whitewater dependency: {source})\n\
-                 It tests a small example Raft; see src/adapter.rs to connect your own.\n\
-                 The first build takes a few minutes.\n\n  \
-                 cd {name}\n  cargo test\n"
-            ));
-            output.end(Exit::Held)
-        }
-    }
+    let source = source(init)?;
+    create(name, &source)?;
+    let mut output = Output::open(None, Color::Never)?;
+    output.text(&format!(
+        "created the crate {name} (Whitewater dependency: {source})\n\
+         It tests a small example Raft; see src/adapter.rs to connect your own.\n\
+         The first build takes a few minutes.\n\n  \
+         cd {name}\n  cargo test\n"
+    ));
+    output.end(Exit::Held)
 }
 
 /// The source of Whitewater, in the form for `Cargo.toml`.
-fn source(init: &Init) -> Result<String, (String, Exit)> {
+fn source(init: &Init) -> Result<String, Error> {
     let field = |key: &str, value: &str| format!("{key} = {}", serde_json::Value::from(value));
     if let Some(url) = &init.git {
         return Ok(field("git", url));
@@ -60,7 +52,7 @@ fn source(init: &Init) -> Result<String, (String, Exit)> {
         let found = [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(checkout);
         let wrong = || {
             let remedy = "pass a checkout of the Whitewater repository, or its crates/whitewater folder";
-            (format!("{} does not contain the crate whitewater; {remedy}", folder.display()), Exit::Usage)
+            Error::usage(format!("{} does not contain the crate whitewater; {remedy}", folder.display()))
         };
         return found.map(|path| field("path", &path)).ok_or_else(wrong);
     }
@@ -82,7 +74,7 @@ fn checkout(folder: PathBuf) -> Option<String> {
 }
 
 /// Creates the folder with all files. After an error nothing is left.
-fn create(name: &str, source: &str) -> Result<(), (String, Exit)> {
+fn create(name: &str, source: &str) -> Result<(), Error> {
     let folder = Path::new(name);
     let write = |(file, text): &(&str, &str)| {
         let file = folder.join(file);
@@ -95,10 +87,9 @@ fn create(name: &str, source: &str) -> Result<(), (String, Exit)> {
     };
     fs::create_dir(folder).and_then(fill).map_err(|error| {
         if error.kind() == ErrorKind::AlreadyExists {
-            let why = format!("{name} already exists; choose another name");
-            return (why, Exit::Usage);
+            return Error::usage(format!("{name} already exists; choose another name"));
         }
         let remedy = "run the command in a writable folder";
-        (format!("cannot create the folder {name}: {error}; {remedy}"), Exit::Output)
+        Error::new(Exit::Output, format!("cannot create the folder {name}: {error}; {remedy}"))
     })
 }

@@ -2,6 +2,7 @@
 
 use crate::args::choices::Format;
 use crate::args::{Common, Judge};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::error::Trouble;
 use crate::files::{is_among, is_standard, read_history};
@@ -10,18 +11,10 @@ use std::slice;
 use whitewater_report::judged::{Brought, Judged, Options, Report, Unreadable};
 
 /// Runs the command `judge`.
-pub(crate) fn judge(judge: &Judge, common: &Common) -> Exit {
-    try_judge(judge, common).unwrap_or_else(|exit| exit)
-}
-
-fn try_judge(judge: &Judge, common: &Common) -> Result<Exit, Exit> {
-    let refuse = |trouble: Trouble| {
-        say(trouble);
-        Exit::Usage
-    };
-    let text = read_history(&judge.file).map_err(|trouble| refuse(*trouble))?;
+pub(crate) fn judge(judge: &Judge, common: &Common) -> Result<Exit, Error> {
+    let text = read_history(&judge.file).map_err(|trouble| Error::diagnostics([trouble]))?;
     let unreadable = |Unreadable { place, message, help }| {
-        refuse(Trouble::at(&judge.file, (place.line, place.column), &message).with_help(&help))
+        Error::diagnostics([Trouble::at(&judge.file, (place.line, place.column), &message).with_help(&help)])
     };
     let mut options = Options::default();
     options.initial.clone_from(&judge.initial);
@@ -32,8 +25,10 @@ fn try_judge(judge: &Judge, common: &Common) -> Result<Exit, Exit> {
         && !is_standard(file)
         && is_among(file, slice::from_ref(&judge.file))
     {
-        say(format_args!("error: {} is the input history; pass another file to -o", file.display()));
-        return Err(Exit::Usage);
+        return Err(Error::usage(format!(
+            "{} is the input history; pass another file to -o",
+            file.display()
+        )));
     }
     let mut output = Output::open(judge.results.output.as_deref(), common.color)?;
     let judged = history.judge(judge.budget);

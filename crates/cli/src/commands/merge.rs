@@ -3,13 +3,14 @@
 use crate::args::{Common, Merge};
 use crate::campaign::identity::checksum;
 use crate::campaign::retry::regressions::save;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::{files_below, read_written};
 use crate::output::campaign::{Told, env};
 use crate::output::capsule_store::{Size, file_name};
 use crate::output::invalidate::invalidate;
 use crate::output::report_folder::{Folder, schema_from};
-use crate::output::{Output, say, verdict_on};
+use crate::output::{Output, print_error, say, verdict_on};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use whitewater_report::caught::Fate;
@@ -20,7 +21,7 @@ use whitewater_report::result::TestReport;
 use whitewater_sim::scenario::Scenario;
 
 /// Runs the command `merge`.
-pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
+pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Result<Exit, Error> {
     let began = Instant::now();
     let files: Vec<PathBuf> = merge.shards.iter().flat_map(|place| summaries(place)).collect();
     let root = &merge.folder.report_dir;
@@ -30,14 +31,8 @@ pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
         invalidate(root, None, program);
     }
     let warn = |doubt| say(format_args!("warning: {doubt}"));
-    let mut report =
-        match merged_reports(files.iter().map(|file| current(read(file, program)?, common)), warn) {
-            Ok(report) => report,
-            Err(why) => {
-                say(format_args!("error: {why}"));
-                return Exit::Usage;
-            }
-        };
+    let mut report = merged_reports(files.iter().map(|file| current(read(file, program)?, common)), warn)
+        .map_err(Error::usage)?;
     report.suggests_known_failures = common.project.is_some();
     let shards = &report.record.shards;
     if let Some(first) = shards.missing().next() {
@@ -47,10 +42,7 @@ pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
             "help: run the same campaign with `--shard {first}/{of}` and its own `--report-dir`, then merge again"
         ));
     }
-    let output = match Output::open(merge.results.output.as_deref(), common.color) {
-        Ok(output) => output,
-        Err(exit) => return exit,
-    };
+    let output = Output::open(merge.results.output.as_deref(), common.color)?;
     let env = env(1, began);
     let written = Folder::open(root).and_then(|folder| {
         take_over(&mut report.record, &folder);
@@ -61,11 +53,10 @@ pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Exit {
     });
     let error = written.err().map(|error| verdict_on(&root.display().to_string(), &error));
     let error = error.or_else(|| save(&report, common).err());
-    let exit = error.unwrap_or_else(|| report.status().into());
-    Told { report: &report, common, format: merge.results.format, exit, env }
-        .print(output)
-        .err()
-        .unwrap_or(exit)
+    // The results are still printed after an error.
+    let exit = error.map_or_else(|| report.status().into(), print_error);
+    Told { report: &report, common, format: merge.results.format, exit, env }.print(output)?;
+    Ok(exit)
 }
 
 /// Rejects a shard that tested another version of the project's program. It is left over from an earlier campaign.

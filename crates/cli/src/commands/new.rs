@@ -5,18 +5,18 @@
 
 use crate::args::New;
 use crate::args::choices::{Color, Language};
+use crate::error::Error;
 use crate::exit::Exit;
-use crate::files::error::Trouble;
 use crate::files::{is_standard, one};
 use crate::input::load::from_text;
 use crate::input::overrides::own_system;
-use crate::output::{Output, say, verdict_on};
+use crate::output::{Output, verdict_on};
 use crate::project::FILE_NAME;
 use crate::project::scaffold::scaffold;
 use std::borrow::Cow;
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{Error, ErrorKind, Write};
+use std::io::{self, ErrorKind, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_sim::scenario::{Field, fields};
@@ -29,9 +29,9 @@ const STARTER: &str = include_str!("../../templates/starter.json");
 const SCHEMA: &str = "$schema";
 
 /// Runs the command `new`. It never overwrites a file.
-pub(crate) fn new(new: &New, program: &str, systems: &[Listed]) -> Exit {
+pub(crate) fn new(new: &New, program: &str, systems: &[Listed]) -> Result<Exit, Error> {
     if let Some(language) = new.language {
-        return project(new, language, program).err().unwrap_or(Exit::Held);
+        return project(new, language, program).map(|()| Exit::Held);
     }
     let path = new.output.clone().unwrap_or_else(|| PathBuf::from(format!("{}.json", new.name)));
     let to_stdout = is_standard(&path);
@@ -43,7 +43,7 @@ pub(crate) fn new(new: &New, program: &str, systems: &[Listed]) -> Exit {
         create(&path, &text)?;
         print(&format!("wrote {0}; to run it: {program} run {0}\n", path.display()))
     });
-    told.err().unwrap_or(Exit::Held)
+    told.map(|()| Exit::Held)
 }
 
 /// The contents of a new project.
@@ -91,15 +91,14 @@ const HASHICORP: Template = Template {
 };
 
 /// Writes a project. The folder may exist if it has none of the project's files and folders.
-fn project(new: &New, language: Language, program: &str) -> Result<(), Exit> {
+fn project(new: &New, language: Language, program: &str) -> Result<(), Error> {
     let template = match (language, new.kit.as_deref()) {
         (Language::Python, None) => PYTHON,
         (Language::Go, None) => GO,
         (Language::Go, Some("hashicorp")) => HASHICORP,
         (Language::Go, Some(_)) => LAB,
         (Language::Python, Some(kit)) => {
-            say(format_args!("error: the kit for {kit} is written in Go; pass --language go"));
-            return Err(Exit::Usage);
+            return Err(Error::usage(format!("the kit for {kit} is written in Go; pass --language go")));
         }
     };
     let (name, files) = (&new.name, template.files.concat());
@@ -137,19 +136,19 @@ fn for_command(mut text: String, program: &str, systems: &[Listed]) -> String {
         .fold(text, |text, typed| text.replace(typed, &typed.replace("whitewater", program)))
 }
 
-fn print(text: &str) -> Result<(), Exit> {
+fn print(text: &str) -> Result<(), Error> {
     let mut output = Output::open(None, Color::Never)?;
     output.text(text);
     output.finish()
 }
 
 /// The text of the new scenario for the file `path`.
-fn text(new: &New, path: &Path) -> Result<String, Exit> {
+fn text(new: &New, path: &Path) -> Result<String, Error> {
     let (file, mut text) = match &new.from {
         None => ("starter.json".to_owned(), STARTER.to_owned()),
         Some(from) => {
-            let found = one(from).map_err(|trouble| refuse(&[*trouble]))?;
-            (found.path.display().to_string(), found.read().map_err(|trouble| refuse(&[*trouble]))?)
+            let found = one(from).map_err(|trouble| Error::diagnostics([trouble]))?;
+            (found.path.display().to_string(), found.read().map_err(|trouble| Error::diagnostics([trouble]))?)
         }
     };
     judge(&file, &text)?;
@@ -217,13 +216,8 @@ fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-fn judge(file: &str, text: &str) -> Result<(), Exit> {
-    from_text(file, text, false, None).map(drop).map_err(|troubles| refuse(&troubles))
-}
-
-fn refuse(troubles: &[Trouble]) -> Exit {
-    troubles.iter().for_each(say);
-    Exit::Usage
+fn judge(file: &str, text: &str) -> Result<(), Error> {
+    from_text(file, text, false, None).map(drop).map_err(Error::diagnostics)
 }
 
 /// Finds a field in the text.
@@ -231,16 +225,15 @@ fn field(text: &str, name: &str) -> Option<Field> {
     fields(text).ok()?.into_iter().find(|field| field.name == name)
 }
 
-fn not_created(name: &str, error: &Error) -> Exit {
+fn not_created(name: &str, error: &io::Error) -> Error {
     if error.kind() == ErrorKind::AlreadyExists {
-        say(format_args!("error: {name} already exists; choose another name or remove it"));
-        return Exit::Usage;
+        return Error::usage(format!("{name} already exists; choose another name or remove it"));
     }
     verdict_on(name, error)
 }
 
 /// Writes a new file. Returns an error if the file exists.
-fn create(path: &Path, text: &str) -> Result<(), Exit> {
+fn create(path: &Path, text: &str) -> Result<(), Error> {
     let name = path.display().to_string();
     let mut file = File::create_new(path).map_err(|error| not_created(&name, &error))?;
     file.write_all(text.as_bytes()).map_err(|error| {

@@ -2,10 +2,11 @@
 
 use crate::args::choices::Color;
 use crate::args::{Common, OneRun, Report, Which};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::read_written;
 use crate::input::systems::find_system;
-use crate::output::{Output, say};
+use crate::output::Output;
 use crate::replay::recorded_run::filmed;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -28,11 +29,12 @@ const MAX_RUNS: usize = 50;
 const MAX_STEPS: u64 = 100_000;
 
 /// Runs the command `report`.
-pub(crate) fn report(report: &Report, common: &Common, program: &str, systems: &[Listed]) -> Exit {
-    try_report(report, common, program, systems).unwrap_or_else(|exit| exit)
-}
-
-fn try_report(report: &Report, common: &Common, program: &str, systems: &[Listed]) -> Result<Exit, Exit> {
+pub(crate) fn report(
+    report: &Report,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+) -> Result<Exit, Error> {
     let file = report.output.clone().unwrap_or_else(|| default_file(&report.which));
     let run = OneRun { which: report.which.clone(), output: file };
     let (page, exit) = match campaign(&run.which.file) {
@@ -59,7 +61,7 @@ fn try_report(report: &Report, common: &Common, program: &str, systems: &[Listed
         output = Output::open(None, Color::Never)?;
         output.text(&format!("wrote {}\n", printable(&run.output.display().to_string())));
     }
-    Ok(output.end(exit))
+    output.end(exit)
 }
 
 /// Replays a capsule for the page of its campaign, where it is called `shown_as`. Returns `None` if its system is not
@@ -106,7 +108,7 @@ fn campaign(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Reads the files of a report. The commands on the page replay the capsules in the folder that all campaigns share.
-fn left(asked: &Path, folder: &Path, program: &str) -> Result<Left, Exit> {
+fn left(asked: &Path, folder: &Path, program: &str) -> Result<Left, Error> {
     let failures = folder.join("failures");
     let mut names: Vec<String> = fs::read_dir(&failures)
         .into_iter()
@@ -132,18 +134,16 @@ fn left(asked: &Path, folder: &Path, program: &str) -> Result<Left, Exit> {
 }
 
 /// Reads a summary, if the file exists. Returns an error if this version cannot read it.
-fn summary(file: &Path) -> Result<Option<Value>, Exit> {
+fn summary(file: &Path) -> Result<Option<Value>, Error> {
     let summary = document(file)?;
     let Some(why) = summary.as_ref().and_then(strange) else { return Ok(summary) };
-    say(format_args!("error: {}: {why}", file.display()));
-    Err(Exit::Usage)
+    Err(Error::usage(format!("{}: {why}", file.display())))
 }
 
 /// Reads a JSON document, if the file exists.
-fn document(file: &Path) -> Result<Option<Value>, Exit> {
+fn document(file: &Path) -> Result<Option<Value>, Error> {
     let Ok(text) = read_written(file) else { return Ok(None) };
-    serde_json::from_str(&text).map(Some).map_err(|error| {
-        say(format_args!("error: {}: {error}", file.display()));
-        Exit::Usage
-    })
+    serde_json::from_str(&text)
+        .map(Some)
+        .map_err(|error| Error::usage(format!("{}: {error}", file.display())))
 }

@@ -2,6 +2,7 @@
 
 use crate::args::choices::{SchemaFormat, SchemaOf};
 use crate::args::{Args, Common, Completions, Schema};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
 use clap::builder::{PossibleValue, PossibleValuesParser};
@@ -14,7 +15,7 @@ use whitewater_systems::bugs::planted_in;
 use whitewater_systems::program;
 
 /// Runs the command `schema`.
-pub(crate) fn schema(schema: &Schema, common: &Common) -> Exit {
+pub(crate) fn schema(schema: &Schema, common: &Common) -> Result<Exit, Error> {
     let scenarios = whitewater_sim::scenario::schema;
     let text = match (schema.of, schema.format) {
         (SchemaOf::Scenarios, SchemaFormat::Json) => scenarios(),
@@ -33,7 +34,7 @@ pub(crate) fn completions(
     common: &Common,
     program: &str,
     systems: &[Listed],
-) -> Exit {
+) -> Result<Exit, Error> {
     let (mut command, mut bytes) = (with_names(systems), Vec::new());
     generate(completions.shell, &mut command, program, &mut bytes);
     let mut script = String::from_utf8_lossy(&bytes).into_owned();
@@ -75,12 +76,8 @@ fn first_words(command: &Command, program: &str) -> String {
     script
 }
 
-fn write(file: Option<&Path>, common: &Common, text: &str) -> Exit {
-    match Output::open(file, common.color) {
-        Err(exit) => exit,
-        Ok(mut output) => {
-            output.text(text);
-            output.end(Exit::Held)
-        }
-    }
+fn write(file: Option<&Path>, common: &Common, text: &str) -> Result<Exit, Error> {
+    let mut output = Output::open(file, common.color)?;
+    output.text(text);
+    output.end(Exit::Held)
 }

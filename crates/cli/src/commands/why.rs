@@ -2,6 +2,7 @@
 
 use crate::args::choices::Format;
 use crate::args::{Common, Why};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::load::Loaded;
 use crate::input::single_run;
@@ -32,11 +33,7 @@ struct Seen {
 }
 
 /// Runs the command `why`.
-pub(crate) fn why(why: &Why, common: &Common, program: &str, systems: &[Listed]) -> Exit {
-    try_why(why, common, program, systems).unwrap_or_else(|exit| exit)
-}
-
-fn try_why(why: &Why, common: &Common, program: &str, systems: &[Listed]) -> Result<Exit, Exit> {
+pub(crate) fn why(why: &Why, common: &Common, program: &str, systems: &[Listed]) -> Result<Exit, Error> {
     let file = why.results.output.as_deref();
     spare_inputs(file, slice::from_ref(&why.which.file))?;
     let selection = Selection::load(&why.which, common.quiet, systems)?;
@@ -61,7 +58,7 @@ fn try_why(why: &Why, common: &Common, program: &str, systems: &[Listed]) -> Res
 }
 
 /// Runs a capsule and compares the run with the recorded one.
-fn of_capsule(loaded: Loaded, program: &str, systems: &[Listed]) -> Result<Seen, Exit> {
+fn of_capsule(loaded: Loaded, program: &str, systems: &[Listed]) -> Result<Seen, Error> {
     let capsule = capsule_of(loaded, true, program)?;
     let overrides = Overrides::default();
     let batch = capsule.batch(&overrides, program, systems)?;
@@ -80,7 +77,7 @@ fn of_capsule(loaded: Loaded, program: &str, systems: &[Listed]) -> Result<Seen,
 }
 
 /// Runs a scenario.
-fn of_scenario(why: &Why, selection: &Selection, program: &str, systems: &[Listed]) -> Result<Seen, Exit> {
+fn of_scenario(why: &Why, selection: &Selection, program: &str, systems: &[Listed]) -> Result<Seen, Error> {
     let batch = selection.batch(program, systems)?;
     let (plan, judges_sometimes) = (batch.plan(selection.seed), batch.scenario.judges_single_run());
     let (verdict, story) =

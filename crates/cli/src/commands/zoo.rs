@@ -7,11 +7,12 @@ use crate::args::choices::Format;
 use crate::args::{CAMPAIGNS, Common, STORIES, Zoo};
 use crate::atomic_file::ready;
 use crate::campaign::shrink::{FOR_THE_WORST, second_attempt};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::load::{Wanted, load};
 use crate::input::systems::bug_help;
 use crate::output::progress::Progress;
-use crate::output::{Output, say, verdict_on};
+use crate::output::{Output, print_early, verdict_on};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -29,19 +30,13 @@ use whitewater_systems::bugs::{BUGS, Bug, Hunt, SYSTEM, campaigns, find};
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
 
 /// Runs the command `zoo`.
-pub(crate) fn zoo(zoo: &Zoo, common: &Common, systems: &[Listed], stop: &AtomicBool) -> Exit {
-    let ground = match Ground::prepare(zoo, systems) {
-        Ok(ground) => ground,
-        Err(exit) => return exit,
-    };
-    let mut output = match Output::open(zoo.results.output.as_deref(), common.color) {
-        Ok(output) => output,
-        Err(exit) => return exit,
-    };
+pub(crate) fn zoo(zoo: &Zoo, common: &Common, systems: &[Listed], stop: &AtomicBool) -> Result<Exit, Error> {
+    let ground = Ground::prepare(zoo, systems)?;
+    let mut output = Output::open(zoo.results.output.as_deref(), common.color)?;
     if let Some(dir) = zoo.report_dir.as_deref()
         && let Err(error) = ready(dir)
     {
-        return verdict_on(&dir.display().to_string(), &error);
+        return Err(verdict_on(&dir.display().to_string(), &error));
     }
     let hunted = ground.hunt_all(zoo.bug.as_deref(), common, stop);
     let (command, size) = (command(zoo), (zoo.campaigns, zoo.seeds));
@@ -59,11 +54,13 @@ pub(crate) fn zoo(zoo: &Zoo, common: &Common, systems: &[Listed], stop: &AtomicB
         keep(&dir.join("zoo.md"), &markdown(&hunted, &command, size), common)
             .and_then(|()| keep(&dir.join("zoo.json"), &json(), common))
     });
-    output.finish().and(kept).err().unwrap_or(exit)
+    // Both errors are printed, and that of the results decides the exit code.
+    let kept = kept.map_err(print_early);
+    output.finish().and(kept).map(|()| exit)
 }
 
 /// Writes a file of the report.
-fn keep(file: &Path, text: &str, common: &Common) -> Result<(), Exit> {
+fn keep(file: &Path, text: &str, common: &Common) -> Result<(), Error> {
     let mut output = Output::open(Some(file), common.color)?;
     output.text(text);
     output.finish()
@@ -134,14 +131,12 @@ struct Ground {
 }
 
 impl Ground {
-    fn prepare(zoo: &Zoo, systems: &[Listed]) -> Result<Self, Exit> {
+    fn prepare(zoo: &Zoo, systems: &[Listed]) -> Result<Self, Error> {
         if let Some(bug) = zoo.bug.as_deref().filter(|bug| find(bug).is_none()) {
-            say(format_args!("error: unknown bug `{bug}`; {}", bug_help(bug, "whitewater")));
-            return Err(Exit::Usage);
+            return Err(Error::usage(format!("unknown bug `{bug}`; {}", bug_help(bug, "whitewater"))));
         }
         let Some(system) = systems.iter().find(|system| system.name == SYSTEM) else {
-            say(format_args!("error: this binary does not include the built-in Raft; run `whitewater zoo`"));
-            return Err(Exit::Usage);
+            return Err(Error::usage("this binary does not include the built-in Raft; run `whitewater zoo`"));
         };
         let paths: Vec<_> = campaigns().map(|name| campaign(&zoo.scenarios, name)).collect();
         let loaded = load(Wanted { paths: &paths, ..Wanted::default() }, true)?;

@@ -1,7 +1,7 @@
 //! The scenarios for `run` and `fuzz`, each with its seeds and its system.
 
 use crate::args::{self, Common, Runs};
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::input::load::{Loaded, Wanted, load};
 use crate::input::overrides::Values;
 use crate::input::systems::{find_system, must_fit, no_such_system, told, unknown_bug};
@@ -26,7 +26,7 @@ pub(crate) fn prepare(
     common: &Common,
     program: &str,
     systems: &[Listed],
-) -> Result<Vec<Loaded>, Exit> {
+) -> Result<Vec<Loaded>, Error> {
     let changes = &runs.changes;
     let values = Values::for_changes(changes, systems)?;
     spare_inputs(runs.results.output.as_deref(), &runs.scenarios)?;
@@ -49,18 +49,15 @@ pub(crate) fn prepare(
 }
 
 /// Returns an error if two scenarios have the same name, because the names of capsules are made from it.
-pub(crate) fn with_unique_names(loaded: Vec<Loaded>) -> Result<Vec<Loaded>, Exit> {
+pub(crate) fn with_unique_names(loaded: Vec<Loaded>) -> Result<Vec<Loaded>, Error> {
     let same = |(place, one): (usize, &Loaded)| {
         let other = loaded[..place].iter().find(|other| other.scenario.name() == one.scenario.name())?;
-        Some(format!("error: {} and {} both have the name `{}`", other.file, one.file, one.scenario.name()))
+        Some(format!("{} and {} both have the name `{}`", other.file, one.file, one.scenario.name()))
     };
     match loaded.iter().enumerate().find_map(same) {
         None => Ok(loaded),
-        Some(error) => {
-            say(error);
-            say("help: give each scenario a unique `name`; capsule file names are derived from it");
-            Err(Exit::Usage)
-        }
+        Some(message) => Err(Error::usage(message)
+            .with_help("give each scenario a unique `name`; capsule file names are derived from it")),
     }
 }
 
@@ -114,26 +111,22 @@ impl<'a> Row<'a> {
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if a scenario that the user named cannot be run.
+/// Returns an error if a scenario that the user named cannot be run.
 pub(crate) fn rows<'a>(
     loaded: &'a [Loaded],
     wanted: Option<SeedRange>,
     asked: &'a Asked,
     systems: &[Listed],
-) -> Result<Vec<Row<'a>>, Exit> {
+) -> Result<Vec<Row<'a>>, Error> {
     let rows: Vec<Row<'a>> = loaded.iter().map(|one| Row::new(one, wanted, asked, systems)).collect();
     if let Some(why) = unknown_bug_error(asked, &rows) {
-        say(format_args!("error: --bug: {why}"));
-        return Err(Exit::Usage);
+        return Err(Error::usage(format!("--bug: {why}")));
     }
-    let mut refused = false;
-    for (loaded, row) in loaded.iter().zip(&rows).filter(|(loaded, _)| loaded.by_name) {
-        if let Err(why) = &row.batch {
-            say(format_args!("error: {}: {why}", loaded.file));
-            refused = true;
-        }
-    }
-    if refused { Err(Exit::Usage) } else { Ok(rows) }
+    let named = loaded.iter().zip(&rows).filter(|(loaded, _)| loaded.by_name);
+    let refusals: Vec<String> = named
+        .filter_map(|(loaded, row)| Some(format!("error: {}: {}", loaded.file, row.batch.as_ref().err()?)))
+        .collect();
+    if refusals.is_empty() { Ok(rows) } else { Err(Error::diagnostics(refusals)) }
 }
 
 /// The requested seeds, `count` of them if only the first is known. For random seeds, prints at once how to run them

@@ -1,5 +1,6 @@
 //! Loads scenarios from paths and names, and collects all errors in them.
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::error::Trouble;
 use crate::files::file_kind::{is_scenario, other};
@@ -154,36 +155,30 @@ pub(crate) fn from_text(
 ///
 /// # Errors
 ///
-/// Prints all errors in the values and returns an exit code if there are any.
-pub(crate) fn load_text(name: &str, text: &str, values: &Values) -> Result<Loaded, Exit> {
-    from_text(name, text, true, Some(values)).map_err(|errors| {
-        errors.iter().for_each(say);
-        Exit::Usage
-    })
+/// Returns all errors in the values, if there are any.
+pub(crate) fn load_text(name: &str, text: &str, values: &Values) -> Result<Loaded, Error> {
+    from_text(name, text, true, Some(values)).map_err(Error::diagnostics)
 }
 
 /// Loads all requested scenarios.
 ///
 /// # Errors
 ///
-/// Prints all errors and returns an exit code if any file has errors, or if there are no scenarios.
-pub(crate) fn load(wanted: Wanted<'_>, quiet: bool) -> Result<Vec<Loaded>, Exit> {
+/// Returns an error if any file has errors, or if there are no scenarios.
+pub(crate) fn load(wanted: Wanted<'_>, quiet: bool) -> Result<Vec<Loaded>, Error> {
     let mut reading = Reading::begin(wanted);
     let read: Vec<Read> = reading.by_ref().collect();
     if !quiet {
         reading.note();
         wanted.paths.iter().for_each(|path| note_shadowed_folder(path));
     }
-    let wrong = read.iter().filter(|(_, loaded)| loaded.is_err()).count();
-    read.iter().filter_map(|(_, loaded)| loaded.as_ref().err()).flatten().for_each(say);
     if read.is_empty() {
-        say(nothing_below(wanted));
+        return Err(Error::verbatim(Exit::NothingRan, [nothing_below(wanted)]));
     }
-    let exit = Exit::of_files(read.len(), wrong, false);
-    match exit == Exit::Held {
-        true => Ok(read.into_iter().filter_map(|(_, loaded)| loaded.ok()).collect()),
-        false => Err(exit),
+    if read.iter().any(|(_, loaded)| loaded.is_err()) {
+        return Err(Error::diagnostics(read.into_iter().filter_map(|(_, loaded)| loaded.err()).flatten()));
     }
+    Ok(read.into_iter().filter_map(|(_, loaded)| loaded.ok()).collect())
 }
 
 /// A scenario takes precedence over a folder with the same name. Prints how to select the folder.
@@ -201,15 +196,12 @@ fn note_shadowed_folder(path: &Path) {
 ///
 /// # Errors
 ///
-/// Prints all errors and returns an exit code if there are any.
-pub(crate) fn load_file(path: &Path, values: Option<&Values>) -> Result<Loaded, Exit> {
+/// Returns all errors, if there are any.
+pub(crate) fn load_file(path: &Path, values: Option<&Values>) -> Result<Loaded, Error> {
     let read = one(&locate(path, values)).map_err(|trouble| vec![*trouble]).and_then(|found| {
         read_one(&found, &found.path.display().to_string(), values).expect("a file that is named is read")
     });
-    read.map_err(|wrong| {
-        wrong.iter().for_each(say);
-        Exit::Usage
-    })
+    read.map_err(Error::diagnostics)
 }
 
 /// The message for paths without any scenario.

@@ -1,11 +1,10 @@
 //! Everything that a command applies to the scenarios that it loads: the project file, `--set` and waivers.
 
 use crate::args::Changes;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::files::names::named_below;
 use crate::input::project::Adaptation;
 use crate::input::selection::selected;
-use crate::output::say;
 use crate::suite;
 use std::path::{Path, PathBuf};
 use whitewater_sim::scenario::set::Setting;
@@ -30,14 +29,13 @@ impl Values {
     ///
     /// # Errors
     ///
-    /// Prints all errors and returns an exit code if there are any.
-    pub(crate) fn for_changes(changes: &Changes, systems: &[Listed]) -> Result<Self, Exit> {
+    /// Returns all errors, if there are any.
+    pub(crate) fn for_changes(changes: &Changes, systems: &[Listed]) -> Result<Self, Error> {
         let (selected, settings) = (*selected(changes, systems)?, &changes.settings);
         let (good, wrong): (Vec<_>, Vec<_>) =
             settings.iter().map(|argument| Setting::parse(&with_boolean(argument))).partition(Result::is_ok);
-        wrong.iter().filter_map(|setting| setting.as_ref().err()).for_each(say);
         if !wrong.is_empty() {
-            return Err(Exit::Usage);
+            return Err(Error::diagnostics(wrong.into_iter().filter_map(Result::err)));
         }
         let system = own_system(systems).map(|name| format!("system={{\"{name}\": {{}}}}"));
         let system = system.and_then(|setting| Setting::parse(&setting).ok());

@@ -1,8 +1,7 @@
 //! Chooses the system under test.
 
 use crate::args::Changes;
-use crate::exit::Exit;
-use crate::output::say;
+use crate::error::Error;
 use whitewater_sim::predicate::nearest;
 use whitewater_systems::Listed;
 use whitewater_systems::bugs::SYSTEM;
@@ -14,8 +13,8 @@ pub(super) const OPTIONAL: [&str; 2] = ["raft-rs", "raftbare"];
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if there is no such system.
-pub(crate) fn selected<'a>(changes: &Changes, systems: &'a [Listed]) -> Result<&'a Listed, Exit> {
+/// Returns an error if there is no such system.
+pub(crate) fn selected<'a>(changes: &Changes, systems: &'a [Listed]) -> Result<&'a Listed, Error> {
     let project = changes.project.as_deref().filter(|_| changes.system.is_none());
     let named = changes.system.as_deref().or_else(|| project?.system_name());
     let name = named.unwrap_or(SYSTEM);
@@ -28,10 +27,9 @@ pub(crate) fn selected<'a>(changes: &Changes, systems: &'a [Listed]) -> Result<&
                 .to_owned(),
         };
         match project {
-            Some(project) => say(project.error("system", &message, Some(help))),
-            None => say(format_args!("error: {message}")),
+            Some(project) => Error::diagnostics([project.error("system", &message, Some(help))]),
+            None => Error::usage(message),
         }
-        Exit::Usage
     })
 }
 

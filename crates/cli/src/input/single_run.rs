@@ -1,9 +1,8 @@
 //! Selects a single run of a file: its seed and its system.
 
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::input::load::Loaded;
 use crate::input::systems::{find_system, must_fit, no_such_system, told};
-use crate::output::say;
 use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
@@ -23,14 +22,14 @@ pub(crate) fn seed(loaded: &Loaded, asked: Option<u64>) -> u64 {
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if the system does not exist, or does not support the scenario.
+/// Returns an error if the system does not exist, or does not support the scenario.
 pub(crate) fn batch<'a>(
     loaded: &'a Loaded,
     seed: u64,
     overrides: &'a Overrides,
     program: &str,
     systems: &[Listed],
-) -> Result<Batch<'a>, Exit> {
+) -> Result<Batch<'a>, Error> {
     let scenario = &loaded.scenario;
     if let Some(reason) = &loaded.refusal {
         return Err(refuse(loaded, reason));
@@ -52,8 +51,7 @@ pub(crate) fn subject(loaded: &Loaded, seed: u64, asked: Asked) -> Subject {
     Subject { name, file, scenario, seeds: SeedRange::one(seed), fixed: false, asked }
 }
 
-/// Prints the reason why a file cannot be run.
-pub(crate) fn refuse(loaded: &Loaded, why: &str) -> Exit {
-    say(format_args!("error: {}: {why}", loaded.file));
-    Exit::Usage
+/// The error that says why a file cannot be run.
+pub(crate) fn refuse(loaded: &Loaded, why: &str) -> Error {
+    Error::usage(format!("{}: {why}", loaded.file))
 }

@@ -1,10 +1,9 @@
 //! Finds systems by name, and checks if they support what scenarios ask for.
 
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::files::error::Trouble;
 use crate::input::load::Loaded;
 use crate::input::selection::OPTIONAL;
-use crate::output::say;
 use whitewater_campaign::batch::{Batch, MakeRunner, Overrides};
 use whitewater_campaign::fit;
 use whitewater_report::subject::quoted;
@@ -62,17 +61,16 @@ pub(crate) fn unknown_bug<'a>(bugs: impl Iterator<Item = &'a str>) -> Option<&'a
 ///
 /// # Errors
 ///
-/// Prints all errors and returns an exit code if there are any.
+/// Returns all errors, if there are any.
 pub(crate) fn must_fit(
     loaded: &[Loaded],
     overrides: &Overrides,
     program: &str,
     systems: &[Listed],
-) -> Result<(), Exit> {
+) -> Result<(), Error> {
     let wrong: Vec<Trouble> =
         loaded.iter().flat_map(|one| misfits(one, overrides, program, systems)).collect();
-    wrong.iter().for_each(say);
-    if wrong.is_empty() { Ok(()) } else { Err(Exit::Usage) }
+    if wrong.is_empty() { Ok(()) } else { Err(Error::diagnostics(wrong)) }
 }
 
 /// The errors in what a scenario asks of its own system. A system that only other builds include cannot be checked.

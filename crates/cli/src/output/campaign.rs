@@ -1,9 +1,10 @@
 //! Prints the results of a campaign in the requested format.
 
-use crate::args::Common;
 use crate::args::choices::RunFormat;
+use crate::args::{Common, Github};
+use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::Output;
+use crate::output::{Output, print_early};
 use std::time::Instant;
 use whitewater_campaign::group::Group;
 use whitewater_report::campaign::Failed;
@@ -32,8 +33,8 @@ impl Told<'_> {
     ///
     /// # Errors
     ///
-    /// Returns an exit code if that fails.
-    pub(crate) fn print(&self, mut output: Output) -> Result<(), Exit> {
+    /// Returns an error if that fails.
+    pub(crate) fn print(&self, mut output: Output) -> Result<(), Error> {
         match self.format {
             RunFormat::Human => {
                 let talk =
@@ -45,8 +46,7 @@ impl Told<'_> {
             RunFormat::Junit => output.text(&junit::report(self.report)),
             RunFormat::Github => output.text(&self.common.github.document(self.report)),
         }
-        let taken = self.format != RunFormat::Human && output.is_standard();
-        output.finish_result().and(self.common.github.tell(taken, self.report))
+        finish_report(output, self.format, &self.common.github, self.report)
     }
 
     /// The lines of JSON after those of [`Live`]: one for each scenario, one for each group of failures, and the end.
@@ -57,6 +57,19 @@ impl Told<'_> {
         let end = End::of(self.report, false, self.exit.code(), self.env.clone());
         scenarios.chain(kinds).chain([campaign::end_line(end)])
     }
+}
+
+/// Ends the output of a report, and passes the report to GitHub Actions even if that output failed.
+pub(crate) fn finish_report(
+    output: Output,
+    format: RunFormat,
+    github: &Github,
+    report: &TestReport,
+) -> Result<(), Error> {
+    let taken = format != RunFormat::Human && output.is_standard();
+    let written = output.finish_result();
+    // Both errors are printed, and the first decides the exit code.
+    written.and(github.tell(taken, report).map_err(print_early))
 }
 
 /// Writes lines of JSON while a campaign runs, if that is the requested format.

@@ -2,7 +2,7 @@
 
 use crate::args::Github;
 use crate::args::choices::Color;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::output::report_folder::plain;
 use crate::output::{Output, verdict_on};
 use std::fs::{self, File};
@@ -34,8 +34,8 @@ impl Github {
     ///
     /// # Errors
     ///
-    /// Prints a message and returns an exit code if something cannot be written.
-    pub(crate) fn tell(&self, taken: bool, report: &TestReport) -> Result<(), Exit> {
+    /// Returns an error if something cannot be written.
+    pub(crate) fn tell(&self, taken: bool, report: &TestReport) -> Result<(), Error> {
         if self.annotations && !taken {
             let mut output = Output::open(None, Color::Never)?;
             output.text(&self.annotations(report));

@@ -12,6 +12,7 @@ pub(crate) mod report_folder;
 pub(crate) mod wrap;
 
 use crate::args::choices::Color;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::{is_among, is_standard};
 use crate::output::destination::Place;
@@ -43,8 +44,8 @@ impl Output {
     ///
     /// # Errors
     ///
-    /// Prints a message and returns an exit code if the file cannot be written.
-    pub(crate) fn open(file: Option<&Path>, color: Color) -> Result<Self, Exit> {
+    /// Returns an error if the file cannot be written.
+    pub(crate) fn open(file: Option<&Path>, color: Color) -> Result<Self, Error> {
         let file = file.filter(|file| !is_standard(file));
         let name = file.map_or("standard output".to_owned(), |file| file.display().to_string());
         let place = Place::open(file).map_err(|error| verdict_on(&name, &error))?;
@@ -87,26 +88,29 @@ impl Output {
         self.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::BrokenPipe)
     }
 
-    /// Ends the output. Returns an exit code if there was an error.
-    pub(crate) fn finish(self) -> Result<(), Exit> {
+    /// Ends the output. Returns the first error, if there was one.
+    pub(crate) fn finish(self) -> Result<(), Error> {
         let Self { place, error, name, .. } = self;
         let written = error.map_or_else(|| place.finish(), Err);
-        match written.map_err(|error| verdict_on(&name, &error)) {
-            Ok(()) | Err(Exit::Held) => Ok(()),
-            Err(exit) => Err(exit),
+        match written {
+            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(verdict_on(&name, &error)),
+            Ok(()) | Err(_) => Ok(()),
         }
     }
 
     /// Like [`Output::finish`], for the result of a test. If its file cannot be written, an earlier result does
     /// not remain there.
-    pub(crate) fn finish_result(self) -> Result<(), Exit> {
+    pub(crate) fn finish_result(self) -> Result<(), Error> {
         let file = if let Place::Whole { file, .. } = &self.place { Some(file.clone()) } else { None };
-        self.finish().inspect_err(|_| file.iter().for_each(|file| invalidate::discard(file)))
+        // The error precedes any warning about the earlier result.
+        self.finish()
+            .map_err(print_early)
+            .inspect_err(|_| file.iter().for_each(|file| invalidate::discard(file)))
     }
 
     /// Ends the output. Returns `exit` if there was no error.
-    pub(crate) fn end(self, exit: Exit) -> Exit {
-        self.finish().err().unwrap_or(exit)
+    pub(crate) fn end(self, exit: Exit) -> Result<Exit, Error> {
+        self.finish().map(|()| exit)
     }
 }
 
@@ -114,6 +118,18 @@ impl Output {
 /// reported.
 pub(crate) fn say(message: impl Display) {
     let _ = writeln!(io::stderr(), "{}", escape_ci_commands(&tame(message.to_string())));
+}
+
+/// Prints an error and returns its exit code. Only for an error that is not passed on.
+pub(crate) fn print_error(error: Error) -> Exit {
+    error.to_text().into_iter().for_each(say);
+    error.exit()
+}
+
+/// Prints an error that must precede further output. The returned error has only the exit code, so nothing is printed
+/// twice.
+pub(crate) fn print_early(error: Error) -> Error {
+    Error::silent(print_error(error))
 }
 
 /// Returns true if a stream gets colours by default. `CLICOLOR_FORCE=0` must not force colours, although anstream
@@ -128,27 +144,23 @@ pub(crate) fn is_colored(stream: &impl RawStream) -> bool {
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if it does.
-pub(crate) fn spare_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<(), Exit> {
+/// Returns an error if it does.
+pub(crate) fn spare_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<(), Error> {
     match file.filter(|file| !is_standard(file) && is_among(file, inputs)) {
         None => Ok(()),
-        Some(file) => {
-            say(format_args!(
-                "error: refusing to overwrite {}: it is an input of this command",
-                file.display()
-            ));
-            Err(Exit::Usage)
-        }
+        Some(file) => Err(Error::usage(format!(
+            "refusing to overwrite {}: it is an input of this command",
+            file.display()
+        ))),
     }
 }
 
-/// Reports an error while writing, and returns the exit code for it. A closed pipe is not reported.
-pub(crate) fn verdict_on(name: &str, error: &io::Error) -> Exit {
+/// The error for a failed write. A closed pipe ends the command silently, with exit code 0.
+pub(crate) fn verdict_on(name: &str, error: &io::Error) -> Error {
     if error.kind() == ErrorKind::BrokenPipe {
-        return Exit::Held;
+        return Error::silent(Exit::Held);
     }
-    say(format_args!("error: cannot write {name}: {error}"));
-    Exit::Output
+    Error::new(Exit::Output, format!("cannot write {name}: {error}"))
 }
 
 /// Adds a backslash to text that a CI runner would execute: `::` at the start of a line, even an indented one,

@@ -1,9 +1,9 @@
 //! Reads the failure that a capsule records, and explains it.
 
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::input::load::{Loaded, load_file};
 use crate::input::single_run;
-use crate::output::say;
+use crate::output::{print_error, say};
 use std::path::Path;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::replay::replay as run_again;
@@ -32,7 +32,7 @@ impl Capsule {
         overrides: &'a Overrides,
         program: &str,
         systems: &[Listed],
-    ) -> Result<Batch<'a>, Exit> {
+    ) -> Result<Batch<'a>, Error> {
         single_run::batch(&self.loaded, self.seed, overrides, program, systems)
     }
 
@@ -46,12 +46,9 @@ impl Capsule {
     }
 }
 
-/// Returns the capsule in a scenario. Prints a message if it is not one.
-pub(crate) fn capsule_of(loaded: Loaded, quiet: bool, program: &str) -> Result<Capsule, Exit> {
-    let wrong = |what: &str| {
-        say(format_args!("error: {}: {what}", loaded.file));
-        Exit::Usage
-    };
+/// Returns the capsule in a scenario, or an error if it is not one.
+pub(crate) fn capsule_of(loaded: Loaded, quiet: bool, program: &str) -> Result<Capsule, Error> {
+    let wrong = |what: &str| single_run::refuse(&loaded, what);
     let Some(found) = loaded.scenario.found().cloned() else {
         let file = &loaded.file;
         return Err(wrong(&format!(
@@ -75,9 +72,12 @@ pub(crate) fn needed_in_words(capsule: &Capsule, batch: &Batch<'_>) -> Option<Ve
 
 /// The verdict and the explanation for a capsule. `None` if its run differs from the recorded one.
 pub(crate) fn story_of(file: &Path, program: &str, systems: &[Listed]) -> Option<(Verdict, Story)> {
-    let capsule = capsule_of(load_file(file, None).ok()?, true, program).ok()?;
+    let capsule = load_file(file, None)
+        .and_then(|loaded| capsule_of(loaded, true, program))
+        .map_err(print_error)
+        .ok()?;
     let overrides = Overrides::default();
-    let batch = capsule.batch(&overrides, program, systems).ok()?;
+    let batch = capsule.batch(&overrides, program, systems).map_err(print_error).ok()?;
     let again = run_again(&batch, &capsule.found, capsule.ladder.as_ref()).ok()?;
     again.is_same().then_some((again.verdict, again.story))
 }

@@ -1,6 +1,7 @@
 //! Runs a capsule or a scenario once and records the whole run, for the commands that draw it.
 
 use crate::args::{Common, OneRun};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::load::{Loaded, Wanted, load};
 use crate::input::overrides::Values;
@@ -15,13 +16,13 @@ use whitewater_systems::Listed;
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if there is no such scenario, or it cannot be run.
+/// Returns an error if there is no such scenario, or it cannot be run.
 pub(crate) fn filmed(
     asked: &OneRun,
     common: &Common,
     program: &str,
     systems: &[Listed],
-) -> Result<(RecordedRun, Exit), Exit> {
+) -> Result<(RecordedRun, Exit), Error> {
     spare_inputs(Some(&asked.output), slice::from_ref(&asked.which.file))?;
     let values = Values::for_changes(&asked.which.changes, systems)?;
     let wanted = Wanted { paths: slice::from_ref(&asked.which.file), values: Some(&values), only: &[] };
@@ -48,13 +49,12 @@ pub(crate) fn filmed(
     Ok((run, Exit::NotReproduced))
 }
 
-fn only(mut loaded: Vec<Loaded>) -> Result<Loaded, Exit> {
+fn only(mut loaded: Vec<Loaded>) -> Result<Loaded, Error> {
     match (loaded.pop(), loaded.is_empty()) {
         (Some(only), true) => Ok(only),
         (first, _) => {
             let count = loaded.len() + usize::from(first.is_some());
-            say(format_args!("error: expected one scenario, found {count}; pass a single file or name"));
-            Err(Exit::Usage)
+            Err(Error::usage(format!("expected one scenario, found {count}; pass a single file or name")))
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Resolves `CAPSULE|SCENARIO`, `--seed` and the overrides to a single run.
 
 use crate::args::Which;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::load::{Loaded, load_file};
 use crate::input::overrides::Values;
@@ -26,8 +27,8 @@ impl Selection {
     ///
     /// # Errors
     ///
-    /// Prints a message and returns an exit code if the file is invalid, or an option would change a capsule.
-    pub(crate) fn load(which: &Which, quiet: bool, systems: &[Listed]) -> Result<Self, Exit> {
+    /// Returns an error if the file is invalid, or an option would change a capsule.
+    pub(crate) fn load(which: &Which, quiet: bool, systems: &[Listed]) -> Result<Self, Error> {
         let loaded = load_file(&which.file, Some(&Values::for_changes(&which.changes, systems)?))?;
         let is_capsule = loaded.scenario.found().is_some();
         if is_capsule && which.changes() {
@@ -51,12 +52,12 @@ impl Selection {
     }
 
     /// The run with its system, ready to start.
-    pub(crate) fn batch(&self, program: &str, systems: &[Listed]) -> Result<Batch<'_>, Exit> {
+    pub(crate) fn batch(&self, program: &str, systems: &[Listed]) -> Result<Batch<'_>, Error> {
         single_run::batch(&self.loaded, self.seed, &self.overrides, program, systems)
     }
 
-    /// Prints why the system cannot do this run.
-    pub(crate) fn refuse(&self, refusal: Unsupported, batch: &Batch<'_>, program: &str) -> Exit {
+    /// The error that says why the system cannot do this run.
+    pub(crate) fn refuse(&self, refusal: Unsupported, batch: &Batch<'_>, program: &str) -> Error {
         single_run::refuse(&self.loaded, &told(refusal, batch, program))
     }
 }

@@ -1,5 +1,6 @@
 //! Runs the project's build command.
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::say;
 use crate::project::Project;
@@ -16,8 +17,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if it fails or is interrupted.
-pub(super) fn build(project: &Project, quiet: bool, stop: &AtomicBool) -> Result<(), Exit> {
+/// Returns an error if it fails or is interrupted.
+pub(super) fn build(project: &Project, quiet: bool, stop: &AtomicBool) -> Result<(), Error> {
     let Some(script) = &project.build else { return Ok(()) };
     if !quiet {
         say(format_args!("Building: {script}"));
@@ -30,16 +31,17 @@ pub(super) fn build(project: &Project, quiet: bool, stop: &AtomicBool) -> Result
     command.args([flag, &script]).current_dir(project.folder.join("."));
     let message = match wait(command.stdin(Stdio::null()).stdout(io::stderr()), stop) {
         _ if stop.load(Ordering::Relaxed) => {
-            say("interrupted during the build; nothing was tested");
-            return Err(Exit::Interrupted);
+            return Err(Error::verbatim(
+                Exit::Interrupted,
+                ["interrupted during the build; nothing was tested"],
+            ));
         }
         Ok(status) if status.success() => return Ok(()),
         Ok(status) => format!("the build failed ({status}), so nothing was tested"),
         Err(error) => format!("cannot run the build with `{shell}`: {error}"),
     };
     let help = "fix the build, or pass `--no-build` to test what is already built";
-    say(project.error("build", &message, Some(help.to_owned())));
-    Err(Exit::Usage)
+    Err(Error::diagnostics([project.error("build", &message, Some(help.to_owned()))]))
 }
 
 /// Joins the lines with `&&`, because `cmd /C` would run only the first.

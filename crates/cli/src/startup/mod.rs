@@ -4,7 +4,7 @@ mod build;
 
 use crate::args::choices::Topic;
 use crate::args::{Args, Command, Common};
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::files::error::Trouble;
 use crate::files::one;
 use crate::input::overrides::own_system;
@@ -26,8 +26,8 @@ use whitewater_systems::Listed;
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if the file is invalid or the build fails.
-pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), Exit> {
+/// Returns an error if the file is invalid or the build fails.
+pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), Error> {
     let file = locate(asked);
     let Args { command, common } = &mut asked.args;
     if command.runs_a_system() {
@@ -49,7 +49,7 @@ pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), E
     {
         invalidate(&merge.folder.report_dir, merge.results.output.as_deref(), &asked.program);
     }
-    let Some(project) = read.map_err(|errors| refuse(&errors))? else { return Ok(()) };
+    let Some(project) = read.map_err(Error::diagnostics)? else { return Ok(()) };
     if let Some(reason) = other_system(command, &project).filter(|_| common.program.is_none()) {
         say(format_args!("note: not using {}: {reason}", project.file.display()));
         if let Command::Test(test) = command
@@ -74,27 +74,24 @@ pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), E
 ///
 /// # Errors
 ///
-/// Prints a message and returns an exit code if it does not start, or the system rejects the project file.
-pub(crate) fn start_systems(asked: &mut Asked, systems: &[Listed]) -> Result<Vec<Listed>, Exit> {
+/// Returns an error if it does not start, or the system rejects the project file.
+pub(crate) fn start_systems(asked: &mut Asked, systems: &[Listed]) -> Result<Vec<Listed>, Error> {
     asked.args.common.timeouts.make_current();
     let added = program::add(asked, systems);
     let Args { command, common } = &mut asked.args;
-    let added = added.map_err(|message| {
-        say(format_args!("error: {message}"));
-        if let (Some(project), Some(_)) = (&common.project, &common.program_folder) {
-            say(format_args!(
-                "  = help: check `program` in {}; it runs in that folder",
-                project.file.display()
-            ));
-        }
-        Exit::Usage
+    let added = added.map_err(|message| match (&common.project, &common.program_folder) {
+        (Some(project), Some(_)) => Error::usage(format!(
+            "{message}\n  = help: check `program` in {}; it runs in that folder",
+            project.file.display()
+        )),
+        (_, _) => Error::usage(message),
     })?;
     let systems = added.unwrap_or_else(|| systems.to_vec());
     if let (Some(project), Some(changes)) = (&common.project, command.changes()) {
         let errors =
             [project.missing_scenarios(), project.rejected_options(selected(changes, &systems)?)].concat();
         if !errors.is_empty() {
-            return Err(refuse(&errors));
+            return Err(Error::diagnostics(errors));
         }
     }
     Ok(systems)
@@ -192,9 +189,4 @@ fn overlap(a: &Path, b: &Path) -> bool {
         .ok()
         .zip(b.canonicalize().ok())
         .is_some_and(|(a, b)| a.starts_with(&b) || b.starts_with(&a))
-}
-
-fn refuse(errors: &[Trouble]) -> Exit {
-    errors.iter().for_each(say);
-    Exit::Usage
 }

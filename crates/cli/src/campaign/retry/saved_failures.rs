@@ -3,7 +3,7 @@
 use crate::campaign::retry::attempts::{
     Attempt, Attempted, Outcome, SavedFailure, attempt_all, original_plan, own_plan,
 };
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::files::{find, read};
 use crate::output::capsule_store::{Protected, Size, file_name};
 use crate::output::report_folder::Folder;
@@ -45,7 +45,7 @@ pub(crate) fn retry(
     jobs: &[Job],
     how: How,
     stop: &AtomicBool,
-) -> Result<Vec<Retried>, Exit> {
+) -> Result<Vec<Retried>, Error> {
     let mut open: (Vec<Capsule>, Vec<SavedFailure>) = Default::default();
     for file in find(&[folder.failures()]).found {
         open.extend(load(&file.path)?.and_then(|scenario| Capsule::new(&file.path, &scenario, jobs)));
@@ -119,17 +119,15 @@ impl Capsule {
 
 /// Reads a file of the folder. A damaged capsule is an error, because it could hide a failure. Any other file that is
 /// not a scenario gets a warning.
-fn load(path: &Path) -> Result<Option<Scenario>, Exit> {
+fn load(path: &Path) -> Result<Option<Scenario>, Error> {
     let (file, text) = (path.display().to_string(), read(path).map_err(|error| error.to_string()));
     let name = file_name(path).replace('-', "_");
     let is_capsule = Property::ALL.iter().any(|property| name.starts_with(property.name()))
         || text.as_ref().is_ok_and(|text| text.contains("\"found\""));
     match text.and_then(|text| Scenario::parse(&file, &text).map_err(|errors| errors[0].to_string())) {
         Ok(scenario) => Ok(Some(scenario)),
-        Err(why) if is_capsule => {
-            say(format_args!("{why}\nhelp: the saved failure {file} cannot be retried; repair or delete it"));
-            Err(Exit::Usage)
-        }
+        Err(why) if is_capsule => Err(Error::diagnostics([why])
+            .with_help(format!("the saved failure {file} cannot be retried; repair or delete it"))),
         Err(why) => {
             say(format_args!("warning: ignoring {file}: not a capsule"));
             say(format_args!("    {}", why.lines().next().unwrap_or_default()));

@@ -5,12 +5,13 @@ pub(crate) mod protocol;
 use crate::args::choices::Format;
 use crate::args::{Check, Common};
 use crate::commands::check::protocol::conform;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::error::Trouble;
 use crate::input::load::{Loaded, Read, Reading, Wanted, nothing_below};
 use crate::input::overrides::Values;
 use crate::input::systems::misfits;
-use crate::output::{Output, escape_ci_commands, say, spare_inputs};
+use crate::output::{Output, escape_ci_commands, print_error, say, spare_inputs};
 use crate::{first_steps, missing_scenario};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
@@ -25,26 +26,14 @@ pub(crate) fn check(
     command: &str,
     systems: &[Listed],
     stop: &AtomicBool,
-) -> Exit {
-    try_check(check, common, command, systems, stop).unwrap_or_else(|exit| exit)
-}
-
-fn try_check(
-    check: &Check,
-    common: &Common,
-    command: &str,
-    systems: &[Listed],
-    stop: &AtomicBool,
-) -> Result<Exit, Exit> {
+) -> Result<Exit, Error> {
     let project = common.project.as_ref().filter(|_| check.scenarios.is_empty());
     let external = systems.iter().find(|system| system.name == program::NAME && check.scenarios.is_empty());
     if check.scenarios.is_empty() && project.is_none() && external.is_none() {
-        say(missing_scenario(&first_steps(command, systems)));
-        return Err(Exit::Usage);
+        return Err(missing_scenario(&first_steps(command, systems)));
     }
     if external.is_some() && check.results.format != Format::Human {
-        say("error: `check --program` supports only `--format human`");
-        return Err(Exit::Usage);
+        return Err(Error::usage("`check --program` supports only `--format human`"));
     }
     let values = Values::for_changes(&check.changes, systems)?;
     let paths = project.map_or(&check.scenarios, |project| &project.scenarios);
@@ -56,10 +45,11 @@ fn try_check(
     }
     match external.map(|external| conform(&values, external, stop)).transpose() {
         Ok(line) => output.text(&escape_ci_commands(&line.unwrap_or_default())),
-        Err(exit) => return Ok(output.end(exit)),
+        // The lines so far are still written to a file.
+        Err(error) => return output.end(print_error(error)),
     }
     if paths.is_empty() && check.results.format == Format::Human {
-        return Ok(output.end(Exit::Held));
+        return output.end(Exit::Held);
     }
     let interrupted = || stop.load(Ordering::Relaxed);
     let wanted = Wanted { paths, values: Some(&values), only: &[] };
@@ -88,7 +78,7 @@ fn try_check(
             output.text(&json_end(&files, exit.code()));
         }
     }
-    Ok(output.end(exit))
+    output.end(exit)
 }
 
 /// Checks that the systems of this command support what the scenario asks for.

@@ -3,7 +3,7 @@
 use crate::args::Common;
 use crate::atomic_file::{probe, write_with};
 use crate::command_line;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::output::{say, verdict_on};
 use std::fmt::Display;
 use std::fs::{File, remove_file};
@@ -37,7 +37,7 @@ impl<'a> Checkpoint<'a> {
         search: &Search,
         exemptions: &Exemptions,
         common: &Common,
-    ) -> Result<(Self, Option<Saved>), Exit> {
+    ) -> Result<(Self, Option<Saved>), Error> {
         probe(file).map_err(|error| verdict_on(&file.display().to_string(), &error))?;
         let identity = Identity::of(search, code_hash(common)).waiving(exemptions);
         let read = File::open(file).and_then(|open| Saved::read_for(identity, &mut BufReader::new(open)));
@@ -47,8 +47,10 @@ impl<'a> Checkpoint<'a> {
             Ok(read) => read.map_err(|why| checkpoint.warn_of_restart(why)).ok(),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => {
-                say(format_args!("error: {}: {error}; pass another file to --save", file.display()));
-                return Err(Exit::Usage);
+                return Err(Error::usage(format!(
+                    "{}: {error}; pass another file to --save",
+                    file.display()
+                )));
             }
         };
         Ok((checkpoint, from))
@@ -76,7 +78,7 @@ impl<'a> Checkpoint<'a> {
     }
 
     /// Saves an unfinished search. A finished one leaves no file, so its result is never reused.
-    pub(super) fn finish(self, rest: Option<&Saved>) -> Result<(), Exit> {
+    pub(super) fn finish(self, rest: Option<&Saved>) -> Result<(), Error> {
         let done = match rest {
             Some(rest) => self.write(rest),
             None if self.file.exists() => remove_file(self.file),

@@ -1,10 +1,11 @@
 //! Writes the capsule of a counterexample, and explains it.
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::load::load_file;
 use crate::input::single_run;
 use crate::output::report_folder::Folder;
-use crate::output::{say, verdict_on};
+use crate::output::{print_error, verdict_on};
 use crate::replay::capsule::story_of;
 use std::fs;
 use std::path::Path;
@@ -36,18 +37,20 @@ pub(super) fn keep(
     runner: MakeRunner,
     exemptions: &Exemptions,
     folder: &Folder,
-) -> Result<Shown, Exit> {
+) -> Result<Shown, Error> {
     let property = violation.finding.property;
     let about = format!("Counterexample found by `explore`: {}.", property.heading());
     let Some((text, step)) = explored_capsule_with(&violation.plan, property, runner, &about, exemptions)
     else {
-        say(format_args!(
-            "error: the search found a violation of {} that did not reproduce; the system \
-             is nondeterministic or sensitive to millisecond timing\n  {}",
-            property.name(),
-            facts(&violation.finding).join("\n  ")
+        return Err(Error::new(
+            Exit::NotReproduced,
+            format!(
+                "the search found a violation of {} that did not reproduce; the system \
+                 is nondeterministic or sensitive to millisecond timing\n  {}",
+                property.name(),
+                facts(&violation.finding).join("\n  ")
+            ),
         ));
-        return Err(Exit::NotReproduced);
     };
     let mut name = format!("{}-{}", violation.plan.name.replace('/', "-"), property.name());
     let read = |name: &str| fs::read_to_string(folder.failures().join(format!("{name}.json")));
@@ -83,7 +86,7 @@ fn parsed(capsule: &str) -> Option<(Plan, Found)> {
 pub(super) fn explained(violation: &Violation, shown: &Shown, program: &str, systems: &[Listed]) -> Page {
     let file = Path::new(&shown.capsule);
     let explain = || {
-        let loaded = load_file(file, None).ok()?;
+        let loaded = load_file(file, None).map_err(print_error).ok()?;
         let (verdict, story) = story_of(file, program, systems)?;
         let asked = Asked { program: program.to_owned(), ..Asked::default() };
         let subject = single_run::subject(&loaded, verdict.seed, asked);

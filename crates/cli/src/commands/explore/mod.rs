@@ -11,6 +11,7 @@ use crate::args::choices::Format;
 use crate::args::{Common, Explore};
 use crate::commands::explore::checkpoint::Checkpoint;
 use crate::commands::explore::counterexample::{explained, keep};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::load::{Loaded, load_file, load_text};
 use crate::input::overrides::Values;
@@ -19,7 +20,7 @@ use crate::input::systems::told;
 use crate::output::campaign::env;
 use crate::output::progress::{Display, Form};
 use crate::output::report_folder::Folder;
-use crate::output::{Output, verdict_on};
+use crate::output::{Output, print_error, verdict_on};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use whitewater_campaign::batch::Batch;
@@ -44,17 +45,7 @@ pub(crate) fn explore(
     program: &str,
     systems: &[Listed],
     stop: &AtomicBool,
-) -> Exit {
-    try_explore(explore, common, program, systems, stop).unwrap_or_else(|exit| exit)
-}
-
-fn try_explore(
-    explore: &Explore,
-    common: &Common,
-    program: &str,
-    systems: &[Listed],
-    stop: &AtomicBool,
-) -> Result<Exit, Exit> {
+) -> Result<Exit, Error> {
     let began = Instant::now();
     let loaded = cluster(explore, systems)?;
     let overrides = explore.changes.overrides();
@@ -75,12 +66,14 @@ fn try_explore(
     // Verifying a checkpoint does not count towards `--for`, or a short limit would allow no progress.
     let session = Session { explore, common, exemptions, stop, began: Instant::now() };
     let (outcome, resumed) = session.resume(&search, from.flatten(), checkpoint.as_ref()).map_err(refuse)?;
-    let saved = checkpoint.map_or(Ok(()), |checkpoint| checkpoint.finish(outcome.rest.as_ref()));
+    // The result of the search is still printed if its checkpoint cannot be written.
+    let saved =
+        checkpoint.map_or(Ok(()), |checkpoint| checkpoint.finish(outcome.rest.as_ref())).map_err(print_error);
     let (grain, outcome) = session.shorten(&search, outcome);
     let explored = &outcome.explored;
     let shown =
         explored.violations.iter().map(|violation| keep(violation, batch.runner, exemptions, &folder));
-    let shown = shown.collect::<Result<Vec<Shown>, Exit>>()?;
+    let shown = shown.collect::<Result<Vec<Shown>, Error>>()?;
     let exit = match saved {
         Err(exit) => exit,
         Ok(()) if stop.load(Ordering::Relaxed) => Exit::Interrupted,
@@ -172,7 +165,7 @@ impl Session<'_> {
 }
 
 /// The scenario of the cluster.
-fn cluster(explore: &Explore, systems: &[Listed]) -> Result<Loaded, Exit> {
+fn cluster(explore: &Explore, systems: &[Listed]) -> Result<Loaded, Error> {
     let mut changes = explore.changes.clone();
     changes.settings.extend(explore.nodes.map(|nodes| format!("nodes={nodes}")));
     let values = Values::for_changes(&changes, systems)?;

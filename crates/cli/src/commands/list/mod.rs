@@ -5,6 +5,7 @@ pub(crate) mod faults;
 use crate::args::choices::{Format, Topic};
 use crate::args::{Common, List};
 use crate::commands::list::faults::{Fault, faults};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::names::{BUILT_IN, HOME};
 use crate::input::load::{Loaded, Wanted, load};
@@ -19,17 +20,13 @@ use whitewater_systems::Listed;
 use whitewater_systems::bugs::{Bug, needs, planted_in};
 
 /// Runs the command `list`.
-pub(crate) fn list(list: &List, common: &Common, systems: &[Listed]) -> Exit {
+pub(crate) fn list(list: &List, common: &Common, systems: &[Listed]) -> Result<Exit, Error> {
     if list.topic != Some(Topic::Scenarios) && !list.paths.is_empty() {
-        say("error: only `list scenarios` takes files and folders");
-        return Exit::Usage;
+        return Err(Error::usage("only `list scenarios` takes files and folders"));
     }
     let (topic, items) = match list.topic {
         None => ("topics", Topic::value_variants().iter().filter_map(topic).collect()),
-        Some(Topic::Scenarios) => match scenarios(list, common.quiet) {
-            Ok(items) => ("scenarios", items),
-            Err(exit) => return exit,
-        },
+        Some(Topic::Scenarios) => ("scenarios", scenarios(list, common.quiet)?),
         Some(Topic::Systems) => {
             ("systems", systems.iter().map(|one| system(one, list.results.format)).collect())
         }
@@ -44,10 +41,7 @@ pub(crate) fn list(list: &List, common: &Common, systems: &[Listed]) -> Exit {
     if list.topic == Some(Topic::Bugs) && items.is_empty() && !common.quiet {
         say("note: these systems have no planted bugs; see `list systems`");
     }
-    let mut output = match Output::open(list.results.output.as_deref(), common.color) {
-        Ok(output) => output,
-        Err(exit) => return exit,
-    };
+    let mut output = Output::open(list.results.output.as_deref(), common.color)?;
     match list.results.format {
         Format::Human => output.page(&table(&items)),
         Format::Json => output.text(&document(topic, &items)),
@@ -62,7 +56,7 @@ fn topic(topic: &Topic) -> Option<Item> {
     Some(Item { shown: format!("list {name}"), name, about, ..Item::default() })
 }
 
-fn scenarios(list: &List, quiet: bool) -> Result<Vec<Item>, Exit> {
+fn scenarios(list: &List, quiet: bool) -> Result<Vec<Item>, Error> {
     let default = [PathBuf::from(if Path::new(HOME).is_dir() { HOME } else { BUILT_IN })];
     let paths = if list.paths.is_empty() { &default[..] } else { &list.paths };
     spare_inputs(list.results.output.as_deref(), paths)?;

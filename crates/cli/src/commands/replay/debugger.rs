@@ -5,9 +5,9 @@
 
 use crate::args::Replay;
 use crate::commands::replay::completion::Completion;
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::output::destination::Place;
-use crate::output::{Output, say, spare_inputs};
+use crate::output::{Output, print_error, spare_inputs};
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Editor};
@@ -46,8 +46,8 @@ impl Script {
     ///
     /// # Errors
     ///
-    /// Prints a message and returns an exit code if an argument is not valid.
-    pub(crate) fn of(replay: &Replay, nodes: u8) -> Result<Self, Exit> {
+    /// Returns an error if an argument is not valid.
+    pub(crate) fn of(replay: &Replay, nodes: u8) -> Result<Self, Error> {
         let mut opening = Vec::new();
         if let Some(text) = &replay.break_at {
             let trap = Input::breakpoint(text, nodes).map_err(|mistake| refuse("--break", text, &mistake))?;
@@ -64,9 +64,8 @@ impl Script {
     }
 }
 
-fn refuse(option: &str, text: &str, mistake: &Mistake) -> Exit {
-    say(format_args!("error: {option}:\n{}", mistaken(text, mistake)));
-    Exit::Usage
+fn refuse(option: &str, text: &str, mistake: &Mistake) -> Error {
+    Error::usage(format!("{option}:\n{}", mistaken(text, mistake)))
 }
 
 /// A debugger and the output for its answers.
@@ -186,7 +185,7 @@ impl<'a> Session<'a> {
 
     /// Writes a scenario to a new file. It never overwrites the capsule or another file.
     fn save(&self, file: &Path, text: &str) -> Result<(), String> {
-        if spare_inputs(Some(file), slice::from_ref(&self.capsule.to_owned())).is_err() {
+        if spare_inputs(Some(file), slice::from_ref(&self.capsule.to_owned())).map_err(print_error).is_err() {
             return Err("cannot overwrite the capsule; choose another file name".to_owned());
         }
         if file.is_file() {

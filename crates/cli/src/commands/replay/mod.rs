@@ -7,10 +7,11 @@ mod pause;
 use crate::args::choices::{Format, shown};
 use crate::args::{Common, Replay};
 use crate::commands::replay::debugger::{Script, Session, is_wanted};
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::single_run;
 use crate::input::systems::told;
-use crate::output::{Output, say, spare_inputs};
+use crate::output::{Output, spare_inputs};
 use crate::replay::capsule::{Capsule, capsule_of, needed_in_words};
 use crate::replay::node_logs::{log_of, note_hidden_lines};
 use crate::replay::selection::{Selection, exemption_notes, exit_of};
@@ -31,18 +32,16 @@ use whitewater_sim::verdict::Verdict;
 use whitewater_systems::Listed;
 
 /// Runs the command `replay`.
-pub(crate) fn replay(replay: &Replay, common: &Common, program: &str, systems: &[Listed]) -> Exit {
-    match try_replay(replay, common, program, systems) {
-        Ok(exit) | Err(exit) => exit,
-    }
-}
-
-fn try_replay(replay: &Replay, common: &Common, program: &str, systems: &[Listed]) -> Result<Exit, Exit> {
+pub(crate) fn replay(
+    replay: &Replay,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+) -> Result<Exit, Error> {
     let file = replay.results.output.as_deref();
     let debugs = is_wanted(replay);
     if (debugs || replay.pause_at.is_some()) && replay.results.format != Format::Human {
-        say("error: the debugger supports only `--format human`");
-        return Err(Exit::Usage);
+        return Err(Error::usage("the debugger supports only `--format human`"));
     }
     spare_inputs(file, slice::from_ref(&replay.which.file))?;
     let selection = Selection::load(&replay.which, common.quiet, systems)?;
@@ -94,7 +93,7 @@ fn debug_scenario(
     common: &Common,
     program: &str,
     systems: &[Listed],
-) -> Result<Exit, Exit> {
+) -> Result<Exit, Error> {
     let batch = selection.batch(program, systems)?;
     let script = Script::of(replay, batch.plan(selection.seed).nodes)?;
     let mut output = Output::open(replay.results.output.as_deref(), common.color)?;
@@ -115,7 +114,7 @@ fn print(
     batch: &Batch<'_>,
     summary: &Summary,
     exit: Exit,
-) -> Result<(), Exit> {
+) -> Result<(), Error> {
     let (subject, shown) = (report.subject, shown(replay.trace, common.verbose));
     match replay.results.format {
         Format::Human => {

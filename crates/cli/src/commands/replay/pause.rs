@@ -1,5 +1,6 @@
 //! `replay --pause-at`: executes a run exactly once, and stops before a step for pdb, Delve or gdb.
 
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::single_run::refuse;
 use crate::output::{Output, say};
@@ -53,7 +54,7 @@ pub(super) fn run(
     step: u32,
     program: &str,
     mut output: Output,
-) -> Result<Exit, Exit> {
+) -> Result<Exit, Error> {
     let plan = batch.plan(selection.seed);
     let pause = Pause { step, is_external: plan.system.name == NAME };
     let verdict = batch.new_runner().watched(plan, &Settings::default(), Box::new(pause));

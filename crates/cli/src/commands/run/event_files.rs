@@ -2,9 +2,10 @@
 
 use crate::args::Run;
 use crate::args::choices::Color;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::batches::Row;
-use crate::output::{Output, say, spare_inputs};
+use crate::output::{Output, print_early, say, spare_inputs};
 use std::path::Path;
 use whitewater_campaign::film::film_in_full;
 use whitewater_campaign::summary::Summary;
@@ -26,9 +27,9 @@ impl Exports {
     ///
     /// # Errors
     ///
-    /// Prints a message and returns an exit code if there is more than one run, two outputs have the same path, or a
+    /// Returns an error if there is more than one run, two outputs have the same path, or a
     /// file cannot be written.
-    pub(crate) fn open(run: &Run, rows: &[Row<'_>]) -> Result<Self, Exit> {
+    pub(crate) fn open(run: &Run, rows: &[Row<'_>]) -> Result<Self, Error> {
         let files = files(run);
         if let Some((option, _)) = files.first() {
             one_run(option, rows)?;
@@ -37,8 +38,10 @@ impl Exports {
         let places: Vec<(&str, &Path)> = files.iter().copied().chain([results]).collect();
         for (place, (option, file)) in files.iter().enumerate() {
             if let Some((other, _)) = places[place + 1..].iter().find(|(_, other)| other == file) {
-                say(format_args!("error: {option} and {other} cannot both be written to {}", file.display()));
-                return Err(Exit::Usage);
+                return Err(Error::usage(format!(
+                    "{option} and {other} cannot both be written to {}",
+                    file.display()
+                )));
             }
             spare_inputs(Some(file), &run.runs.scenarios)?;
         }
@@ -53,24 +56,26 @@ impl Exports {
     ///
     /// # Errors
     ///
-    /// Returns an exit code if a file cannot be written.
+    /// Returns an error if a file cannot be written.
     pub(crate) fn write(
         self,
         rows: &[Row<'_>],
         summaries: &[Summary],
         settings: &Settings,
-    ) -> Result<(), Exit> {
+    ) -> Result<(), Error> {
         let [row] = rows else { return Ok(()) };
         let Some(verdict) = summaries.iter().find_map(|summary| summary.only.as_deref()) else {
             return Ok(());
         };
-        let events = self.events.map(|output| write_events(output, row, verdict, settings));
+        // The history is written even if the events are not, so each error is printed as it occurs.
+        let events =
+            self.events.map(|output| write_events(output, row, verdict, settings).map_err(print_early));
         let history = self.history.zip(verdict.history.as_ref());
         let history = history.map(|(output, history)| match self.is_edn {
             true => write_edn(output, history),
             false => write(output, history::lines(verdict, history)),
         });
-        events.into_iter().chain(history).collect()
+        events.into_iter().chain(history.map(|written| written.map_err(print_early))).collect()
     }
 }
 
@@ -81,17 +86,16 @@ fn files(run: &Run) -> Vec<(&'static str, &Path)> {
 }
 
 /// Returns an error unless there is exactly one run.
-fn one_run(option: &str, rows: &[Row<'_>]) -> Result<(), Exit> {
+fn one_run(option: &str, rows: &[Row<'_>]) -> Result<(), Error> {
     let runs: u128 = rows.iter().map(|row| row.subject.seeds.count()).sum();
     if runs == 1 {
         return Ok(());
     }
-    say(format_args!("error: {option} needs a single run, not {runs}; pass one scenario and one --seed"));
-    Err(Exit::Usage)
+    Err(Error::usage(format!("{option} needs a single run, not {runs}; pass one scenario and one --seed")))
 }
 
 /// Does the run again, and writes everything that happens in it.
-fn write_events(output: Output, row: &Row<'_>, verdict: &Verdict, settings: &Settings) -> Result<(), Exit> {
+fn write_events(output: Output, row: &Row<'_>, verdict: &Verdict, settings: &Settings) -> Result<(), Error> {
     let again =
         row.batch.as_ref().ok().and_then(|batch| {
             film_in_full(batch.new_runner().as_mut(), batch.plan(verdict.seed), settings).ok()
@@ -104,20 +108,20 @@ fn write_events(output: Output, row: &Row<'_>, verdict: &Verdict, settings: &Set
 }
 
 /// Writes the operations as Jepsen does.
-fn write_edn(output: Output, history: &History) -> Result<(), Exit> {
+fn write_edn(output: Output, history: &History) -> Result<(), Error> {
     match history::jepsen::lines(history) {
         Ok(lines) => write(output, lines),
-        Err(key) => {
-            say(format_args!(
-                "error: an append to key {key} was never answered, and the other answers do not show what it did; EDN \
+        Err(key) => Err(Error::new(
+            Exit::Output,
+            format!(
+                "an append to key {key} was never answered, and the other answers do not show what it did; EDN \
                  histories have no appends, so write this one to a file that does not end in .edn"
-            ));
-            Err(Exit::Output)
-        }
+            ),
+        )),
     }
 }
 
-fn write(mut output: Output, lines: impl Iterator<Item = String>) -> Result<(), Exit> {
+fn write(mut output: Output, lines: impl Iterator<Item = String>) -> Result<(), Error> {
     for line in lines {
         output.text(&line);
     }

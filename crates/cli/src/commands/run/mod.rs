@@ -7,11 +7,12 @@ use crate::args::choices::{Stop, Trace};
 use crate::args::{Common, Run};
 use crate::commands::run::event_files::Exports;
 use crate::commands::run::printer::Printer;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::batches::{Row, SEEDS, prepare, rows, seeds_of};
 use crate::output::campaign::env;
 use crate::output::progress::Progress;
-use crate::output::{Output, say};
+use crate::output::{Output, print_early, print_error, say};
 use crate::replay::node_logs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -28,24 +29,22 @@ use whitewater_sim::trace::Keep;
 use whitewater_systems::Listed;
 
 /// Runs the command `run`.
-pub(crate) fn run(run: &Run, common: &Common, program: &str, systems: &[Listed], stop: &AtomicBool) -> Exit {
+pub(crate) fn run(
+    run: &Run,
+    common: &Common,
+    program: &str,
+    systems: &[Listed],
+    stop: &AtomicBool,
+) -> Result<Exit, Error> {
     let began = Instant::now();
     let asked = Asked { judge: run.judge, ..run.runs.asked(program) };
-    let loaded = prepare(&run.runs, common, program, systems);
+    // Random seeds are announced even after an error in the scenarios.
+    let loaded = prepare(&run.runs, common, program, systems).map_err(print_early);
     let seeds = run.seed.map(SeedRange::one).or_else(|| seeds_of(run.seeds, Some(SEEDS)));
-    let rows = loaded.as_ref().map_err(|&exit| exit).and_then(|loaded| rows(loaded, seeds, &asked, systems));
-    let rows = match rows {
-        Ok(rows) => rows,
-        Err(exit) => return exit,
-    };
-    let exports = match Exports::open(run, &rows) {
-        Ok(exports) => exports,
-        Err(exit) => return exit,
-    };
-    let output = match Output::open(run.runs.results.output.as_deref(), common.color) {
-        Ok(output) => output,
-        Err(exit) => return exit,
-    };
+    let loaded = loaded?;
+    let rows = rows(&loaded, seeds, &asked, systems)?;
+    let exports = Exports::open(run, &rows)?;
+    let output = Output::open(run.runs.results.output.as_deref(), common.color)?;
     let mut printer = Printer::new(&rows, run, common, output);
     let tells_why = run.trace != Some(Trace::None);
     let how = How { settings: settings(run), twice: run.twice, tells_why, threads: run.runs.threads.count() };
@@ -62,9 +61,9 @@ pub(crate) fn run(run: &Run, common: &Common, program: &str, systems: &[Listed],
     report.causes = causes;
     report.suggests_known_failures = common.project.is_some() || common.verbose;
     report.interrupted = stop.load(Ordering::Relaxed);
-    let exit = exported.err().unwrap_or_else(|| report.status().into());
+    let exit = exported.map_or_else(print_error, |()| report.status().into());
     let end = End::of(&report, run.twice, exit.code(), env(how.threads, began));
-    printer.finish(&report, end).err().unwrap_or(exit)
+    printer.finish(&report, end).map(|()| exit)
 }
 
 fn settings(run: &Run) -> Settings {

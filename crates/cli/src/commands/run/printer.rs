@@ -2,9 +2,10 @@
 
 use crate::args::choices::{RunFormat, shown};
 use crate::args::{Common, Github, Run};
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::input::batches::Row;
 use crate::output::Output;
+use crate::output::campaign::finish_report;
 use crate::replay::node_logs::log_of;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::administered::administered;
@@ -86,7 +87,7 @@ impl<'a> Printer<'a> {
     }
 
     /// Prints the remaining results and the end.
-    pub(crate) fn finish(mut self, report: &TestReport, end: End) -> Result<(), Exit> {
+    pub(crate) fn finish(mut self, report: &TestReport, end: End) -> Result<(), Error> {
         for summary in &report.record.summaries[self.printed..] {
             self.row(summary);
         }
@@ -100,9 +101,7 @@ impl<'a> Printer<'a> {
             RunFormat::Junit => self.output.text(&junit::report(report)),
             RunFormat::Github => self.output.text(&self.github.document(report)),
         }
-        let taken = self.format != RunFormat::Human && self.output.is_standard();
-        let written = self.output.finish_result();
-        written.and(self.github.tell(taken, report))
+        finish_report(self.output, self.format, self.github, report)
     }
 }
 

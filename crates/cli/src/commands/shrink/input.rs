@@ -2,10 +2,11 @@
 
 use crate::args::{Common, Shrink};
 use crate::atomic_file::write;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::load::Loaded;
 use crate::input::single_run::refuse;
-use crate::output::{say, spare_inputs, verdict_on};
+use crate::output::{spare_inputs, verdict_on};
 use crate::replay::selection::Selection;
 use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};
@@ -20,7 +21,7 @@ use whitewater_systems::Listed;
 const FOLDER: &str = "reports/shrunk";
 
 /// The file for the shrunk capsule. It is never the scenario itself.
-pub(super) fn destination(shrink: &Shrink, selection: &Selection, common: &Common) -> Result<PathBuf, Exit> {
+pub(super) fn destination(shrink: &Shrink, selection: &Selection, common: &Common) -> Result<PathBuf, Error> {
     let Some(path) = &shrink.output else {
         return Ok(if selection.is_capsule() {
             PathBuf::from(&selection.loaded.file)
@@ -29,8 +30,10 @@ pub(super) fn destination(shrink: &Shrink, selection: &Selection, common: &Commo
         });
     };
     if path == Path::new("-") || path.exists() && !path.is_file() {
-        say(format_args!("error: -o {}: not a regular file; give the capsule a file name", path.display()));
-        return Err(Exit::Usage);
+        return Err(Error::usage(format!(
+            "-o {}: not a regular file; give the capsule a file name",
+            path.display()
+        )));
     }
     if !selection.is_capsule() {
         spare_inputs(Some(path), slice::from_ref(&shrink.which.file))?;
@@ -51,7 +54,7 @@ fn unused_path(selection: &Selection, common: &Common) -> PathBuf {
 }
 
 /// Runs a scenario and returns the capsule of its failure. A capsule is returned as it is.
-pub(super) fn recorded(selection: Selection, program: &str, systems: &[Listed]) -> Result<Loaded, Exit> {
+pub(super) fn recorded(selection: Selection, program: &str, systems: &[Listed]) -> Result<Loaded, Error> {
     if selection.is_capsule() {
         return Ok(selection.loaded);
     }
@@ -70,23 +73,20 @@ pub(super) fn recorded(selection: Selection, program: &str, systems: &[Listed]) 
         })?,
     };
     let text = capsule(&batch, &plan, &verdict, finding, None);
-    let scenario = Scenario::parse(&loaded.file, &text).map_err(|errors| {
-        errors.iter().for_each(say);
-        Exit::Internal
-    })?;
+    let scenario =
+        Scenario::parse(&loaded.file, &text).map_err(|errors| Error::verbatim(Exit::Internal, errors))?;
     Ok(Loaded { scenario, ..selection.loaded })
 }
 
 /// Writes the capsule before shrinking starts, so that an interrupt does not lose it.
-pub(super) fn save(path: &Path, text: &str) -> Result<(), Exit> {
+pub(super) fn save(path: &Path, text: &str) -> Result<(), Error> {
     let written = path.parent().map_or(Ok(()), create_dir_all).and_then(|()| write(path, text));
     written.map_err(|error| verdict_on(&path.display().to_string(), &error))
 }
 
-/// Prints why a run that only misses an expectation cannot be shrunk.
-pub(super) fn refuse_expectation(file: &str) -> Exit {
-    say(format_args!("error: {file}: an unmet expectation cannot be shrunk"));
-    say("help: the expectation was written for this scenario, and a correct Raft could miss it in a \
-         smaller one");
-    Exit::Usage
+/// The error that says why a run that only misses an expectation cannot be shrunk.
+pub(super) fn refuse_expectation(file: &str) -> Error {
+    let help =
+        "the expectation was written for this scenario, and a correct Raft could miss it in a smaller one";
+    Error::usage(format!("{file}: an unmet expectation cannot be shrunk")).with_help(help)
 }

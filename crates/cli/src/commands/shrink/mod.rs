@@ -5,6 +5,7 @@ mod input;
 use crate::args::choices::ShrinkFormat;
 use crate::args::{Common, Shrink};
 use crate::campaign::shrink::Capsule;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::{Output, say};
 use crate::program::LONG;
@@ -23,17 +24,7 @@ pub(crate) fn shrink(
     program: &str,
     systems: &[Listed],
     stop: &AtomicBool,
-) -> Exit {
-    try_shrink(shrink, common, program, systems, stop).unwrap_or_else(|exit| exit)
-}
-
-fn try_shrink(
-    shrink: &Shrink,
-    common: &Common,
-    program: &str,
-    systems: &[Listed],
-    stop: &AtomicBool,
-) -> Result<Exit, Exit> {
+) -> Result<Exit, Error> {
     let selection = Selection::load(&shrink.which, true, systems)?;
     let notes = exemption_notes(&selection.batch(program, systems)?);
     let (file, path) = (selection.loaded.file.clone(), input::destination(shrink, &selection, common)?);
@@ -42,23 +33,26 @@ fn try_shrink(
         return Err(input::refuse_expectation(&file));
     }
     if !capsule.is_as_it_says {
-        say(format_args!(
-            "error: {file}: the failure does not reproduce; `{program} replay` shows where the run diverges"
+        return Err(Error::new(
+            Exit::NotReproduced,
+            format!(
+                "{file}: the failure does not reproduce; `{program} replay` shows where the run diverges"
+            ),
         ));
-        return Err(Exit::NotReproduced);
     }
     if path != Path::new(&file) {
         input::save(&path, &capsule.text)?;
     }
     let mut output = Output::open(None, common.color)?;
     let how = How { budget: shrink.budget, threads: shrink.threads.count() };
-    let shrunk = capsule.shrink(&how, false, LONG, stop).map_err(|error| {
-        say(format_args!("error: {}: {error}", capsule.file()));
-        Exit::Output
-    })?;
+    let shrunk = capsule
+        .shrink(&how, false, LONG, stop)
+        .map_err(|error| Error::new(Exit::Output, format!("{}: {error}", capsule.file())))?;
     let Some(shrunk) = shrunk else {
-        say(format_args!("error: {}: the run does not violate {}", capsule.file(), capsule.property.name()));
-        return Err(Exit::NotReproduced);
+        return Err(Error::new(
+            Exit::NotReproduced,
+            format!("{}: the run does not violate {}", capsule.file(), capsule.property.name()),
+        ));
     };
     if how.is_exhausted_by(shrunk.spent) && !common.quiet {
         let steps = counted(how.budget, "step");

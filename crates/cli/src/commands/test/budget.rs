@@ -1,6 +1,7 @@
 //! Turns a profile into seeds. The result depends only on the profile and the scenarios, never on time.
 
 use crate::args::Test;
+use crate::error::Error;
 use crate::project::{Profile, Project};
 use std::collections::BTreeSet;
 use whitewater_campaign::seeds::SeedRange;
@@ -37,7 +38,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    pub(super) fn new(test: &Test, project: Option<&Project>, system: &'static str) -> Result<Self, String> {
+    pub(super) fn new(test: &Test, project: Option<&Project>, system: &'static str) -> Result<Self, Error> {
         let table = |name: &str| project?.profiles.get(name);
         let name = test.profile.as_str();
         let factor = PROFILES.iter().find(|(known, _)| *known == name).map(|(_, factor)| *factor);
@@ -51,9 +52,9 @@ impl Budget {
         let varies = new_seeds.unwrap_or(name == "nightly") && !test.regressions;
         let (first_seed, is_random) = test.first_seed(varies);
         if is_random && (test.resume || test.shard.is_some_and(|shard| shard.of() > 1)) {
-            return Err("--shard and --resume need the same seeds in every process, but these are random\n\
-                        help: pass the same --first-seed to each, such as the build number times 1000000"
-                .to_owned());
+            let message = "--shard and --resume need the same seeds in every process, but these are random";
+            let help = "pass the same --first-seed to each, such as the build number times 1000000";
+            return Err(Error::usage(message).with_help(help));
         }
         Ok(Self { system, steps, first_seed, is_random, skip })
     }
@@ -80,9 +81,10 @@ impl Budget {
     }
 }
 
-fn unknown_profile(name: &str, project: Option<&Project>) -> String {
+fn unknown_profile(name: &str, project: Option<&Project>) -> Error {
     let own = project.into_iter().flat_map(|project| project.profiles.keys().map(String::as_str));
     let names: BTreeSet<&str> = PROFILES.iter().map(|(name, _)| *name).chain(own).collect();
     let names = Vec::from_iter(names).join(", ");
-    format!("unknown profile `{name}`; available: {names}\nhelp: define [profile.{name}] in whitewater.toml")
+    Error::usage(format!("unknown profile `{name}`; available: {names}"))
+        .with_help(format!("define [profile.{name}] in whitewater.toml"))
 }

@@ -8,6 +8,7 @@ use crate::args::{Common, Test};
 use crate::campaign::engine::{Campaign, Hooks, jobs};
 use crate::campaign::retry::regressions::{self, Retried, Target};
 use crate::commands::test::budget::Budget;
+use crate::error::Error;
 use crate::exit::Exit;
 use crate::input::batches::{Row, prepare, rows, with_unique_names};
 use crate::input::load::Loaded;
@@ -33,25 +34,14 @@ pub(crate) fn test(
     program: &str,
     systems: &[Listed],
     stop: &AtomicBool,
-) -> Exit {
-    run(test, common, program, systems, stop).unwrap_or_else(|exit| exit)
-}
-
-fn run(
-    test: &Test,
-    common: &Common,
-    program: &str,
-    systems: &[Listed],
-    stop: &AtomicBool,
-) -> Result<Exit, Exit> {
+) -> Result<Exit, Error> {
     let project = common.project.as_ref();
     if test.record_known_failures && project.is_none() {
-        let message =
-            "--record-known-failures needs a project file\nhelp: create whitewater.toml, or pass --project";
-        return Err(usage_error(message.to_owned()));
+        return Err(Error::usage("--record-known-failures needs a project file")
+            .with_help("create whitewater.toml, or pass --project"));
     }
     let system = system_under_test(test, common, systems)?;
-    let budget = Budget::new(test, project, system.name).map_err(usage_error)?;
+    let budget = Budget::new(test, project, system.name)?;
     let mut probe = Probe::new(system);
     let mut entries: Vec<&Entry> =
         ENTRIES.iter().filter(|entry| entry.missing(&mut probe).is_none()).collect();
@@ -111,12 +101,7 @@ fn run(
     Campaign { args: &args, rows: &rows, suite, common, program, systems, stop }.run(&mut saved)
 }
 
-fn usage_error(message: String) -> Exit {
-    say(format_args!("error: {message}"));
-    Exit::Usage
-}
-
-fn system_under_test<'a>(test: &Test, common: &Common, systems: &'a [Listed]) -> Result<&'a Listed, Exit> {
+fn system_under_test<'a>(test: &Test, common: &Common, systems: &'a [Listed]) -> Result<&'a Listed, Error> {
     let chosen = test.changes.system.as_deref().or_else(|| common.project.as_ref()?.system_name());
     let chosen = chosen.or(own_system(systems));
     if chosen.is_none() && test.changes.bugs.is_empty() {
@@ -162,29 +147,29 @@ fn is_selected(test: &Test, name: &str) -> bool {
 }
 
 /// Checks that every word of `--only` occurs in the name of a scenario.
-fn check_words(test: &Test, loaded: &[Loaded]) -> Result<(), Exit> {
+fn check_words(test: &Test, loaded: &[Loaded]) -> Result<(), Error> {
     let names = || loaded.iter().map(|one| one.name.clone()).chain(ENTRIES.iter().map(Entry::path));
     match test.only.iter().find(|word| names().all(|name| !name.contains(*word))) {
         None => Ok(()),
-        Some(word) => Err(usage_error(format!("--only {word} matches no scenario; `test -v` lists them"))),
+        Some(word) => Err(Error::usage(format!("--only {word} matches no scenario; `test -v` lists them"))),
     }
 }
 
 /// As a scenario, a capsule would pass while its bug exists.
-fn reject_capsules(loaded: &[Loaded]) -> Result<(), Exit> {
+fn reject_capsules(loaded: &[Loaded]) -> Result<(), Error> {
     let is_capsule = |one: &&Loaded| {
         fields(one.scenario.text()).unwrap_or_default().iter().any(|field| field.name == "found")
     };
     match loaded.iter().find(is_capsule) {
         None => Ok(()),
         Some(one) => {
-            Err(usage_error(format!("{} is a capsule; move it to the regressions folder", one.file)))
+            Err(Error::usage(format!("{} is a capsule; move it to the regressions folder", one.file)))
         }
     }
 }
 
 /// Checks that every `skip` names a scenario.
-fn check_skipped_names(project: &Project, loaded: &[Loaded]) -> Result<(), Exit> {
+fn check_skipped_names(project: &Project, loaded: &[Loaded]) -> Result<(), Error> {
     let known = || loaded.iter().map(|one| one.name.as_str()).chain(ENTRIES.iter().map(|entry| entry.name()));
     for (profile, table) in &project.profiles {
         let is_unknown = |name: &&String| !suite::contains(name) && known().all(|known| known != *name);
@@ -194,8 +179,11 @@ fn check_skipped_names(project: &Project, loaded: &[Loaded]) -> Result<(), Exit>
                 |near| format!("did you mean `{near}`?"),
             );
             let key = format!("profile.{profile}.skip");
-            say(project.error(&key, &format!("unknown scenario `{name}`"), Some(help)));
-            return Err(Exit::Usage);
+            return Err(Error::diagnostics([project.error(
+                &key,
+                &format!("unknown scenario `{name}`"),
+                Some(help),
+            )]));
         }
     }
     Ok(())
@@ -208,7 +196,7 @@ fn select(
     test: &Test,
     budget: &Budget,
     suite: &mut Suite,
-) -> Result<(), Exit> {
+) -> Result<(), Error> {
     let is_skipped = |row: &mut Row<'_>| {
         let name = &row.subject.name;
         budget.skip.iter().any(|skip| skip == name || name.strip_prefix("suite/") == Some(skip))
@@ -220,8 +208,8 @@ fn select(
     let before = rows.len() + not_loaded;
     rows.retain(|row| is_selected(test, &row.subject.name));
     if rows.is_empty() {
-        say("nothing ran: no scenario is selected; `test -v` lists them");
-        return Err(Exit::of_files(0, 0, false));
+        let message = "nothing ran: no scenario is selected; `test -v` lists them";
+        return Err(Error::verbatim(Exit::NothingRan, [message]));
     }
     if rows.len() < before {
         suite.filter((before - rows.len()) as u64);
@@ -260,7 +248,7 @@ impl Hooks for SavedRegressions<'_> {
         self.results.insert(regressions::retry(&self.target, self.alone, how, self.stop)).has_failure()
     }
 
-    fn after(&mut self, report: &mut TestReport) -> Result<(), Exit> {
+    fn after(&mut self, report: &mut TestReport) -> Result<(), Error> {
         if let Some(results) = self.results.take() {
             results.add_to(report);
         }

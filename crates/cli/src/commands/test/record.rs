@@ -1,6 +1,6 @@
 //! `test --record-known-failures`: writes the causes of a suite and their frequencies into the project file.
 
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::files::read;
 use crate::output::{say, verdict_on};
 use crate::project::Project;
@@ -18,7 +18,7 @@ const KEY: &str = "known_failure";
 const NOT_FIXED: &str = "not fixed yet";
 
 /// Updates the project file, and says what changed.
-pub(super) fn record(report: &TestReport, project: &Project, budget: u64) -> Result<(), Exit> {
+pub(super) fn record(report: &TestReport, project: &Project, budget: u64) -> Result<(), Error> {
     let file = project.file.display().to_string();
     // Counts from part of a suite would be too low.
     if report.interrupted || !report.record.hung.is_empty() {
@@ -26,14 +26,9 @@ pub(super) fn record(report: &TestReport, project: &Project, budget: u64) -> Res
         return Ok(());
     }
     // The suite may have run for hours, during which the file may have been edited.
-    let text = read(&project.file).map_err(|trouble| {
-        say(trouble);
-        Exit::Usage
-    })?;
-    let (text, changes) = updated(&text, &report.causes, budget).map_err(|why| {
-        say(format_args!("error: cannot update {file}: {why}"));
-        Exit::Usage
-    })?;
+    let text = read(&project.file).map_err(|trouble| Error::diagnostics([trouble]))?;
+    let (text, changes) = updated(&text, &report.causes, budget)
+        .map_err(|why| Error::usage(format!("cannot update {file}: {why}")))?;
     // Replacing a symbolic link would detach it from the file that is committed.
     let target = project.file.canonicalize().unwrap_or_else(|_| project.file.clone());
     atomic_file::write(&target, text).map_err(|error| verdict_on(&file, &error))?;

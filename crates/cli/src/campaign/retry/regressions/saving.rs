@@ -7,7 +7,7 @@ use crate::args::Common;
 use crate::atomic_file::{ready, write};
 use crate::campaign::retry::attempts::own_plan;
 use crate::campaign::retry::regressions::folder::{location, original_of};
-use crate::exit::Exit;
+use crate::error::Error;
 use crate::files::{find, read};
 use crate::output::capsule_store::file_name;
 use crate::output::{say, verdict_on};
@@ -31,7 +31,7 @@ const MUCH_RARER: u64 = 4;
 
 /// Saves the failures that no failing regression test covers yet. Shards leave that to `merge`, because all of
 /// them must see the same folder.
-pub(crate) fn save(report: &TestReport, common: &Common) -> Result<(), Exit> {
+pub(crate) fn save(report: &TestReport, common: &Common) -> Result<(), Error> {
     let (record, folder) = (&report.record, location(common));
     let is_partial = report.interrupted || !record.shards.are_complete();
     let Some(regressions) = report.regressions.as_ref().filter(|_| !is_partial) else { return Ok(()) };
