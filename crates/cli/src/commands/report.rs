@@ -5,28 +5,23 @@ use crate::args::{Common, OneRun, Report, Which};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::files::read_written;
-use crate::input::systems::find_system;
 use crate::output::Output;
-use crate::replay::recorded_run::filmed;
+use crate::replay::recorded_run::{filmed, recorded};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
 use std::iter::once;
 use std::path::{Path, PathBuf};
-use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::html::campaign::{Left, Runs, campaign_page_with};
-use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::html::run_page;
 use whitewater_report::restore::strange;
-use whitewater_report::subject::{Asked, Subject, quoted};
+use whitewater_report::subject::quoted;
 use whitewater_report::words::printable;
-use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_systems::Listed;
 
-/// The page of a campaign contains the runs of this many capsules, if they fail within this many steps.
+/// The page of a campaign contains the runs of this many capsules.
 const MAX_RUNS: usize = 50;
-const MAX_STEPS: u64 = 100_000;
 
 /// Runs the command `report`.
 pub(crate) fn report(
@@ -62,20 +57,6 @@ pub(crate) fn report(
         output.text(&format!("wrote {}\n", printable(&run.output.display().to_string())));
     }
     output.end(exit)
-}
-
-/// Replays a capsule for the page of its campaign, where it is called `shown_as`. Returns `None` if its system is not
-/// available, or its run is too long or no longer the same. The page then gives a command instead.
-fn recorded(capsule: &Path, shown_as: &Path, program: &str, systems: &[Listed]) -> Option<RecordedRun> {
-    let file = shown_as.display().to_string();
-    let scenario = Scenario::parse(&file, &read_written(capsule).ok()?).ok()?;
-    let found = scenario.found().filter(|found| found.step <= MAX_STEPS)?;
-    let Seeds::Fixed(seed) = scenario.seeds() else { return None };
-    let runner = find_system(&scenario.plan(seed).system.name, systems)?;
-    let (name, asked) =
-        (found.property.name().to_owned(), Asked { program: program.to_owned(), ..Asked::default() });
-    let subject = Subject { name, file, scenario, seeds: SeedRange::one(seed), fixed: true, asked };
-    RecordedRun::new(subject, runner).ok().filter(RecordedRun::is_reproduced)
 }
 
 /// A file in the current folder, named after the input. It gets a number if another file has that name.
