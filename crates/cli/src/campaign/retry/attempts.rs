@@ -17,7 +17,7 @@ use whitewater_report::words::counted;
 use whitewater_sim::expectations::JUDGE_DECIDES;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::scenario::found::Found;
-use whitewater_sim::scenario::{Scenario, Seeds};
+use whitewater_sim::scenario::{Scenario, Seeds, from_plan};
 
 /// The steps to spend on variations of a capsule, and the range of their number.
 const VARIATION_STEPS: u64 = 6_000;
@@ -201,8 +201,8 @@ impl SavedFailure {
     }
 
     fn job(&self, plan: &Plan) -> Result<Job, String> {
-        let text = Scenario::written(plan, None, "A run of a saved failure.");
-        let scenario = Scenario::parse("capsule", &text).map_err(|errors| errors[0].message.clone())?;
+        let scenario =
+            from_plan(plan, "A run of a saved failure.").map_err(|errors| errors[0].message.clone())?;
         Ok(Job {
             scenario: scenario.with_exemptions(&self.exemptions),
             file: String::new(),

@@ -107,7 +107,7 @@ impl Draws {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::scenario::Scenario;
+    use whitewater_sim::scenario::{Scenario, from_plan};
 
     fn plan(options: &str, action: &str) -> Plan {
         let text = format!(
@@ -123,7 +123,7 @@ mod tests {
     fn variations_are_valid_scenarios_that_keep_the_order_of_actions() {
         let recorded = plan("", r#""crash": { "node": "n1", "after_effects": 0 }"#);
         for varied in (0..48).map(|number| variation(&recorded, number)) {
-            let parsed = Scenario::parse("a", &Scenario::written(&varied, None, "A.")).unwrap();
+            let parsed = from_plan(&varied, "A.").unwrap();
             assert_eq!(parsed.plan(varied.seed), varied);
             let due = (&varied.timeline[0].due, &varied.timeline[1].due);
             assert!(matches!(due, (Due::At(a), Due::At(b)) if a < b && *b < varied.run_for), "{due:?}");
