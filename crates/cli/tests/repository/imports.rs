@@ -1,4 +1,5 @@
 //! Imports run one way: between crates, and between the modules of each folder. A module may use the one that contains it.
+//! The modules in `cli/src/commands` do not use each other at all.
 
 use crate::ROOT;
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,6 +119,36 @@ fn no_modules_of_a_folder_import_each_other_in_a_circle() {
         assert_eq!(circles(siblings_used(&modules)), Uses::new(), "{}", folder.display());
     }
     assert!(seen > 300, "only {seen} modules were read");
+}
+
+/// For each module in `commands` that uses others in that folder, those others.
+fn imports_between_commands(sources: &BTreeMap<Module, String>) -> Uses {
+    let mut uses = siblings_used(sources);
+    uses.retain(|name, _| name.strip_prefix("commands::").is_some_and(|rest| !rest.contains("::")));
+    uses
+}
+
+#[test]
+fn no_command_imports_another_command() {
+    let mut modules = BTreeMap::new();
+    sources(&Path::new(ROOT).join("crates/cli/src"), &[], &mut modules);
+    let seen = modules.keys().filter(|module| module.len() == 2 && module[0] == "commands").count();
+    assert!(seen > 15, "only {seen} commands were read");
+    assert_eq!(imports_between_commands(&modules), Uses::new());
+}
+
+#[test]
+fn an_import_between_commands_is_found() {
+    let is_found = |text: &str| {
+        let module = ["commands", "run", "printer"].map(str::to_owned).to_vec();
+        !imports_between_commands(&[(module, text.to_owned())].into()).is_empty()
+    };
+    let siblings =
+        ["use crate::commands::why::why;", "use crate::commands::{run, why};", "super::super::why::f()"];
+    assert!(siblings.into_iter().all(is_found));
+    assert!(
+        !["use crate::commands::run::event_files;", "use crate::replay::capsule;"].into_iter().any(is_found)
+    );
 }
 
 #[test]
