@@ -2,6 +2,7 @@
 
 pub mod determinism;
 mod exemptions;
+mod finished;
 pub mod fuzz;
 pub mod run;
 pub mod summary;

@@ -7,6 +7,7 @@ use crate::jobs::schedule::Turns;
 use crate::jobs::shard::Shard;
 use crate::runner::determinism::Difference;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
+use crate::runner::finished::Finished;
 use crate::runner::summary::Summary;
 use crate::runner::worker::{Worker, locked};
 use crate::why::{Line, Story, filmed};
@@ -16,11 +17,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
-use whitewater_check::exemptions::Cause;
 use whitewater_check::types::{At, NodeId};
-use whitewater_sim::administered::Orders;
 use whitewater_sim::memory;
-use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Pulse, Settings};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::{Outcome, Verdict};
@@ -111,33 +109,26 @@ pub fn run_with_causes(
     })
 }
 
-/// The result of a run, on its way to the thread that collects results.
-struct Done {
-    batch: usize,
-    orders: Orders,
-    causes: Vec<Cause>,
-    result: Result<(Box<Verdict>, Option<Difference>), Unsupported>,
-}
-
 /// One thread: does runs and sends their results until no run is left.
 fn work(
     mut worker: Worker<'_>,
     batches: &[Batch<'_>],
     turns: &Mutex<Turns>,
     how: &How,
-    sender: &SyncSender<Done>,
+    sender: &SyncSender<Finished>,
 ) {
     while let Some((number, seed)) = worker.next(|| locked(turns).take_sequentially()) {
         let batch = &batches[number];
         let is_shown = how.settings.keep == Keep::All && batch.seeds.count() == 1;
-        let result = worker.run(batch, seed, how.twice).map(|(mut verdict, difference)| {
-            if verdict.outcome() == Outcome::Held && !is_shown {
-                verdict.trace = Vec::new();
-            }
-            (Box::new(verdict), difference)
-        });
-        let (orders, causes) = (worker.orders, std::mem::take(&mut worker.causes));
-        if worker.is_left() || sender.send(Done { batch: number, orders, causes, result }).is_err() {
+        let mut run = worker.run(number, batch, seed, how.twice);
+        // The trace of a passing run is only shown if it is the only run.
+        if let Ok((verdict, _)) = &mut run.result
+            && verdict.outcome() == Outcome::Held
+            && !is_shown
+        {
+            verdict.trace = Vec::new();
+        }
+        if worker.is_left() || sender.send(run).is_err() {
             return;
         }
     }
@@ -145,15 +136,15 @@ fn work(
 
 /// The results of the workers, as they arrive. When `abort` is raised, it also ends the runs that are under way.
 struct Results<'a> {
-    results: Receiver<Done>,
+    results: Receiver<Finished>,
     abort: &'a AtomicBool,
     pulses: &'a [Arc<Pulse>],
 }
 
 impl Iterator for Results<'_> {
-    type Item = Done;
+    type Item = Finished;
 
-    fn next(&mut self) -> Option<Done> {
+    fn next(&mut self) -> Option<Finished> {
         loop {
             if self.abort.load(Ordering::Relaxed) {
                 self.pulses.iter().for_each(|pulse| pulse.leave());
@@ -181,13 +172,10 @@ fn collect(
     let mut left: Vec<u128> = batches.iter().map(|batch| batch.seeds.count()).collect();
     let mut skipped = vec![0; batches.len()];
     let mut told = 0;
-    for Done { batch, orders, causes, result } in results {
-        if let Ok((verdict, _)) = &result {
-            log.add(batches[batch].scenario, verdict, causes);
-        }
-        summaries[batch].orders.merge(&orders);
-        skipped[batch] += u128::from(result.is_err());
-        failed += u64::from(!add(&mut summaries[batch], result));
+    for run in results {
+        let batch = run.job;
+        skipped[batch] += u128::from(run.result.is_err());
+        failed += u64::from(run.add_to(&mut summaries[batch], batches[batch].scenario, log));
         done += 1;
         watch(News::Run { done, total, failed });
         left[batch] -= 1;
@@ -237,20 +225,4 @@ fn too_long(verdict: &Verdict) -> Story {
     );
     let at = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
     Story { lines: vec![Line { at, text, section: "".into(), broken: false }], needs: None }
-}
-
-/// Adds a result to its summary. Returns true if the run held.
-fn add(summary: &mut Summary, result: Result<(Box<Verdict>, Option<Difference>), Unsupported>) -> bool {
-    match result {
-        Ok((verdict, difference)) => {
-            let held = verdict.outcome() == Outcome::Held && difference.is_none();
-            summary.add(*verdict);
-            difference.into_iter().for_each(|difference| summary.add_difference(difference));
-            held
-        }
-        Err(unsupported) => {
-            summary.refuse(unsupported.0);
-            true
-        }
-    }
 }

@@ -5,17 +5,13 @@
 //! so the campaign can end although a run never does.
 
 use crate::jobs::batch::Batch;
-use crate::runner::determinism::{Difference, run_twice};
+use crate::runner::determinism::run_twice;
+use crate::runner::finished::Finished;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use whitewater_check::exemptions::Cause;
-use whitewater_check::exercised::Exercised;
-use whitewater_sim::administered::Orders;
-use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Pulse, Runner, Settings};
-use whitewater_sim::verdict::Verdict;
 
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
@@ -26,25 +22,11 @@ pub(crate) struct Worker<'a> {
     stopped: &'a AtomicBool,
     /// For each system a runner, which reuses the memory of its last run.
     runners: BTreeMap<String, Box<dyn Runner>>,
-    /// What administrators asked for in the last run.
-    pub(crate) orders: Orders,
-    /// The causes of the failures in the last run.
-    pub(crate) causes: Vec<Cause>,
-    /// The optional checks that got their input in the last run.
-    pub(crate) exercised: Option<Exercised>,
 }
 
 impl<'a> Worker<'a> {
     pub(crate) fn new(settings: Settings, pulse: Arc<Pulse>, stopped: &'a AtomicBool) -> Self {
-        Self {
-            settings,
-            pulse,
-            stopped,
-            runners: BTreeMap::new(),
-            orders: Orders::default(),
-            causes: Vec::new(),
-            exercised: None,
-        }
+        Self { settings, pulse, stopped, runners: BTreeMap::new() }
     }
 
     /// Takes the next run with `take`. Returns `None` if none is left or the campaign was stopped.
@@ -53,25 +35,24 @@ impl<'a> Worker<'a> {
     }
 
     /// Runs a seed. With `twice` it runs the seed again on a new runner and returns the difference, if there is one.
-    pub(crate) fn run(
-        &mut self,
-        batch: &Batch<'_>,
-        seed: u64,
-        twice: bool,
-    ) -> Result<(Verdict, Option<Difference>), Unsupported> {
-        self.orders = Orders::default();
+    pub(crate) fn run(&mut self, job: usize, batch: &Batch<'_>, seed: u64, twice: bool) -> Finished {
         let plan = batch.plan(seed);
         let make = || new_runner(batch, &self.pulse);
         let runner = self.runners.entry(plan.system.name.clone()).or_insert_with(make).as_mut();
         // Scenarios share the runner, but not their exemptions.
         runner.exempt(batch.scenario.exemptions());
-        let (mut verdict, difference) = match twice {
-            true => run_twice(plan, &self.settings, runner, make().as_mut())?,
-            false => (runner.run(plan, &self.settings)?, None),
+        let result = match twice {
+            true => run_twice(plan, &self.settings, runner, make().as_mut()),
+            false => runner.run(plan, &self.settings).map(|verdict| (verdict, None)),
         };
-        (self.orders, self.causes, self.exercised) = (runner.orders(), runner.causes(), runner.exercised());
-        verdict.ladder = Vec::new();
-        Ok((verdict, difference))
+        match result {
+            Ok((mut verdict, difference)) => {
+                verdict.ladder = Vec::new();
+                Finished::new(job, seed, Ok((verdict, difference)), runner)
+            }
+            // The runner may still hold the counts of its previous run.
+            Err(why) => Finished::refused(job, seed, why),
+        }
     }
 
     /// Returns true if another thread has ended the current run. Its result means nothing then.

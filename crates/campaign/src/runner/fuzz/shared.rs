@@ -5,8 +5,8 @@
 
 use crate::failures::group::{Group, Groups};
 use crate::jobs::schedule::Turns;
-use crate::runner::determinism::Difference;
 use crate::runner::exemptions::CauseLog;
+use crate::runner::finished::Finished;
 use crate::runner::fuzz::fail_fast::FailFast;
 use crate::runner::fuzz::{Begun, How, Job, Post, Progress, Records, Results, has_failed_run};
 use crate::runner::summary::Summary;
@@ -15,38 +15,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
-use whitewater_check::exemptions::Cause;
-use whitewater_check::exercised::Exercised;
-use whitewater_check::property::Property;
-use whitewater_sim::administered::Orders;
 use whitewater_sim::expectations::SETTLES;
-use whitewater_sim::memory;
-use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Pulse;
-use whitewater_sim::verdict::Verdict;
-
-/// A run that has finished but is not recorded yet.
-pub(super) struct Finished {
-    pub(super) job: usize,
-    pub(super) seed: u64,
-    pub(super) result: Result<(Verdict, Option<Difference>), Unsupported>,
-    pub(super) orders: Orders,
-    pub(super) causes: Vec<Cause>,
-    pub(super) exercised: Option<Exercised>,
-}
-
-impl Finished {
-    /// `None` if the system refused the run, or if it ran out of memory and so cannot be compared.
-    pub(super) fn digest(&self) -> Option<u64> {
-        let (verdict, _) = self.result.as_ref().ok()?;
-        (!memory::ran_out(verdict)).then_some(verdict.digest)
-    }
-
-    /// Returns true if the system panicked or its process failed, even as a known failure.
-    pub(super) fn has_panicked(&self) -> bool {
-        self.causes.iter().any(|cause| cause.property() == Property::Panicked)
-    }
-}
 
 /// The state that all threads share.
 pub(super) struct Shared {

@@ -5,7 +5,8 @@ mod recording;
 use crate::jobs::batch::Batch;
 use crate::jobs::interleaved::{Aborted, Interleaved};
 use crate::runner::determinism::Difference;
-use crate::runner::fuzz::shared::{Finished, Shared, ThreadState};
+use crate::runner::finished::Finished;
+use crate::runner::fuzz::shared::{Shared, ThreadState};
 use crate::runner::worker::{Worker, locked};
 use std::sync::Arc;
 use whitewater_sim::chance::mix;
@@ -129,14 +130,7 @@ impl Thread<'_> {
         let run = move |runner: &mut dyn Runner| {
             runner.exempt(&exemptions);
             let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
-            Finished {
-                job,
-                seed,
-                result,
-                orders: runner.orders(),
-                causes: runner.causes(),
-                exercised: runner.exercised(),
-            }
+            Finished::new(job, seed, result, runner)
         };
         self.interleaved.start(turn, || self.worker.new_runner(&batch), run);
     }
@@ -168,20 +162,11 @@ impl Thread<'_> {
         let shared = self.shared;
         let batch = shared.jobs[job].batch();
         self.begun += 1;
-        let result = self.watched(job, seed, |thread| {
+        let run = self.watched(job, seed, |thread| {
             shared.records.begins(thread.number, &shared.jobs[job], seed);
-            thread.worker.run(&batch, seed, twice)
+            thread.worker.run(job, &batch, seed, twice)
         });
-        let orders = std::mem::take(&mut self.worker.orders);
-        let causes = std::mem::take(&mut self.worker.causes);
-        (!self.worker.is_left()).then_some(Finished {
-            job,
-            seed,
-            result,
-            orders,
-            causes,
-            exercised: self.worker.exercised,
-        })
+        (!self.worker.is_left()).then_some(run)
     }
 
     /// Shows the caller's watchdog which seed `work` is running.

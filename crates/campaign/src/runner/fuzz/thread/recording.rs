@@ -5,34 +5,26 @@ use crate::failures::finding::failure;
 use crate::failures::group::{Group, Place};
 use crate::jobs::batch::Batch;
 use crate::runner::determinism::Difference;
+use crate::runner::finished::Finished;
 use crate::runner::fuzz::Job;
-use crate::runner::fuzz::shared::Finished;
 use crate::runner::fuzz::thread::{Thread, is_repeated};
 use crate::runner::worker::locked;
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
 use whitewater_sim::memory;
 use whitewater_sim::plan::Plan;
-use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 impl Thread<'_> {
     /// Adds a run to the results. Returns true if it failed.
-    pub(super) fn record(
-        &mut self,
-        Finished { job, seed, result, orders, causes, exercised }: Finished,
-    ) -> bool {
-        let (shared, state) = (self.shared, self.state);
+    pub(super) fn record(&mut self, mut run: Finished) -> bool {
+        let (shared, state, job, seed) = (self.shared, self.state, run.job, run.seed);
         let batch = shared.jobs[job].batch();
-        let (verdict, mut difference) = match result {
-            Ok(result) => result,
-            Err(Unsupported(why)) => {
-                locked(&shared.skipped)[job] += 1;
-                locked(&state.summaries)[job].refuse(why);
-                return false;
-            }
+        let Ok((verdict, difference)) = &mut run.result else {
+            locked(&shared.skipped)[job] += 1;
+            return run.add_to(&mut locked(&state.summaries)[job], batch.scenario, &shared.causes);
         };
         let outcome = verdict.outcome();
         let is_caught = match outcome {
@@ -40,27 +32,23 @@ impl Thread<'_> {
             // A replay has a higher event limit than a campaign, so it would not end at the same step.
             Outcome::Unmet if verdict.events >= shared.how.settings.max_events => false,
             // Nor would it run out of memory at the same step.
-            Outcome::Unmet if memory::ran_out(&verdict) => false,
-            Outcome::Unmet => !self.counts(job, &verdict),
+            Outcome::Unmet if memory::ran_out(verdict) => false,
+            Outcome::Unmet => !self.counts(job, verdict),
             Outcome::Held => false,
         };
         if is_caught {
-            let again = self.watched(job, seed, |thread| thread.catch(job, &batch, &verdict));
-            difference = difference.or(again);
+            let again = self.watched(job, seed, |thread| thread.catch(job, &batch, verdict));
+            *difference = difference.or(again);
         }
-        shared.causes.add(batch.scenario, &verdict, causes);
-        shared.causes.add_exercised(exercised);
+        shared.causes.add_exercised(run.exercised);
         state.done.fetch_add(1, Ordering::Relaxed);
         state.time.fetch_add(verdict.time, Ordering::Relaxed);
         state
             .unmet
             .fetch_add(u64::from(outcome == Outcome::Unmet && verdict.stalled.is_none()), Ordering::Relaxed);
         let summary = &mut locked(&state.summaries)[job];
-        summary.add(verdict);
-        summary.orders.merge(&orders);
         summary.repeated += u64::from(is_repeated(&batch, seed));
-        difference.into_iter().for_each(|difference| summary.add_difference(difference));
-        let failed = outcome != Outcome::Held || difference.is_some();
+        let failed = run.add_to(summary, batch.scenario, &shared.causes);
         if failed {
             summary.add_failing(seed, shared.how.named);
         }
