@@ -16,6 +16,8 @@
 
 pub mod duration;
 mod file;
+#[doc(hidden)]
+pub mod internal;
 pub mod ladder;
 pub mod measure;
 mod model;

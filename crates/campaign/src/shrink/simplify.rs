@@ -5,6 +5,7 @@ use crate::shrink::scripted::{calm, smooth, time_of};
 use crate::shrink::{MS, Shrinker};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::internal::{DecodedEntry, timeline_entries};
 use whitewater_sim::distribution::Distribution;
 use whitewater_sim::plan::{
     Act, ClockPlan, CrashLeaves, DiskPlan, Due, MEMBERS, MessagePick, Order, Plan, SystemConfig, Target,
@@ -305,8 +306,13 @@ pub(super) fn without_nodes(plan: &Plan, gone: u64) -> Plan {
         0 => None,
         bit => Some(NodeId(u64::trailing_zeros(bit) as u8)),
     };
-    let fewer = |act: &TimelineAct| {
-        without(act.act.bare(), &squeezed).map(|does| TimelineAct { act: does, ..act.clone() })
+    let fewer = |(entry, decoded): (&TimelineAct, DecodedEntry<'_>)| {
+        // Conditions may name the removed nodes, so the smaller plan keeps no annotations.
+        let act = match decoded {
+            DecodedEntry::Action(one) => without(one.action, &squeezed)?,
+            DecodedEntry::Expectation(..) => Act::Nothing,
+        };
+        Some(TimelineAct { act, ..entry.clone() })
     };
     let mut stored = plan.stored.clone();
     stored.iter_mut().for_each(|stored| stored.nodes = squeezed(stored.nodes));
@@ -316,7 +322,7 @@ pub(super) fn without_nodes(plan: &Plan, gone: u64) -> Plan {
     network.links.retain(|(from, to, _)| *from != 0 && *to != 0);
     Plan {
         nodes: plan.nodes - gone.count_ones() as u8,
-        timeline: plan.timeline.iter().filter_map(fewer).collect(),
+        timeline: plan.timeline.iter().zip(timeline_entries(plan)).filter_map(fewer).collect(),
         stored,
         network,
         system: with_fewer_members(plan.system.renumbered(renumbered), gone),

@@ -150,7 +150,7 @@ impl<'a> Report<'a> {
         }
     }
 
-    fn bare(self) -> FullReport<'a> {
+    fn without_details(self) -> FullReport<'a> {
         FullReport {
             report: self,
             reached: None,
@@ -164,25 +164,25 @@ impl<'a> Report<'a> {
     /// The result as text.
     #[must_use]
     pub fn page(&self) -> Page {
-        self.bare().page()
+        self.without_details().page()
     }
 
     /// The result as one sentence or two.
     #[must_use]
     pub fn text(&self) -> String {
-        self.bare().text()
+        self.without_details().text()
     }
 
     /// The result as one JSON document, with the exit code of the command.
     #[must_use]
     pub fn document(&self, exit: u8) -> String {
-        self.bare().document(exit)
+        self.without_details().document(exit)
     }
 
     /// The result as one line of JSON.
     #[must_use]
     pub fn line(&self, exit: u8) -> String {
-        self.bare().line(exit)
+        self.without_details().line(exit)
     }
 
     /// The cluster and its bounds.

@@ -1,7 +1,60 @@
 //! Reads and edits the annotations of a plan: triggers, IDs and expectations in their general form.
 
-use crate::model::plan::{Act, Chaos, Expect, Order, Plan, Quantifier, Strikes, TimelineAct};
+use crate::model::plan::{Act, Chaos, Expect, Pick, Plan, Quantifier, Strikes, TimelineAct};
 use crate::predicate::{Aspects, Condition};
+
+/// An entry of a plan's timeline, with its annotations decoded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DecodedEntry<'a> {
+    /// An action.
+    Action(DecodedAction<'a>),
+    /// An expectation that [`Expect`] cannot represent.
+    Expectation(Quantifier, &'a Condition),
+}
+
+/// An action of a plan's timeline, with its annotations decoded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DecodedAction<'a> {
+    /// The index in [`Plan::timeline`].
+    pub index: usize,
+    /// The action, without annotations.
+    pub action: &'a Act,
+    /// The name by which conditions refer to the action.
+    pub id: Option<&'a str>,
+    /// The stored entry, for its time, duration and note.
+    pub entry: &'a TimelineAct,
+}
+
+impl DecodedAction<'_> {
+    /// The condition that the action waits for; `None` if it is due at a fixed time.
+    #[must_use]
+    pub fn trigger(&self) -> Option<Condition> {
+        self.entry.trigger()
+    }
+}
+
+/// Decodes every entry of the timeline, in order.
+pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
+    plan.timeline.iter().enumerate().map(|(index, entry)| match entry.expectation() {
+        Some((quantifier, condition)) => DecodedEntry::Expectation(*quantifier, condition),
+        None => {
+            DecodedEntry::Action(DecodedAction { index, action: entry.act.bare(), id: entry.id(), entry })
+        }
+    })
+}
+
+/// Decodes the actions of the timeline, in the order in which traces number them.
+pub fn timeline_actions(plan: &Plan) -> impl Iterator<Item = DecodedAction<'_>> {
+    timeline_entries(plan).filter_map(|entry| match entry {
+        DecodedEntry::Action(action) => Some(action),
+        DecodedEntry::Expectation(..) => None,
+    })
+}
+
+/// Every choice of `chaos`, including those of weight 0, with its action without annotations.
+pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&Pick, &Act)> {
+    plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| (pick, pick.act.bare()))
+}
 
 impl Plan {
     /// The entries of the timeline that are actions. Traces number them in this order.
@@ -59,7 +112,7 @@ impl Plan {
         let ids: Vec<&str> = self.timeline.iter().filter_map(TimelineAct::id).collect();
         let mut plan = self.clone();
         for act in plan.acts_mut() {
-            if let Act::Administer(_, Order::Annotated(annotated)) = act {
+            if let Some(annotated) = act.annotated_mut() {
                 annotated.when.iter_mut().for_each(|when| when.restrict_to(&ids));
                 annotated.expect.iter_mut().for_each(|(_, expected)| expected.restrict_to(&ids));
             }
@@ -104,4 +157,54 @@ impl Chaos {
 
 fn annotated_trigger(act: &Act) -> Option<Condition> {
     act.annotated()?.when.clone()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::plan::Target;
+    use crate::scenario::Scenario;
+
+    fn annotated_plan() -> Plan {
+        let text = r#"{ version: 1, name: "a", about: "A.", nodes: 3, run_for: "5s",
+            timeline: [{ at: "1s", do: "ring" },
+                       { id: "write", at: "2s", do: { request: { node: "n3" } } },
+                       { when: "n1.last > n2.last", do: "heal" }],
+            chaos: [{ when: "n1.last > n3.last", pick: [{ do: "heal" }, { do: "ring", for: "1s" }] }],
+            expect: [{ before_recovery: "logs equal" }] }"#;
+        Scenario::parse("annotated.json", text).expect("the scenario is valid").plan(1)
+    }
+
+    #[test]
+    fn timeline_actions_have_their_id_and_trigger() {
+        let plan = annotated_plan();
+        let fields = |one: DecodedAction<'_>| {
+            (one.index, one.action.clone(), one.id.map(str::to_owned), one.trigger().map(|it| it.to_string()))
+        };
+        let expected = [
+            (0, Act::Ring, None, None),
+            (1, Act::Request(Target::Nodes(0b100), 1), Some("write".to_owned()), None),
+            (2, Act::Heal, None, Some("n1.last > n2.last".to_owned())),
+        ];
+        assert_eq!(Vec::from_iter(timeline_actions(&plan).map(fields)), expected);
+    }
+
+    #[test]
+    fn expectation_is_an_entry_but_not_an_action() {
+        let mut plan = annotated_plan();
+        plan.timeline.rotate_right(1);
+        let entries = Vec::from_iter(timeline_entries(&plan));
+        let [DecodedEntry::Expectation(Quantifier::BeforeRecovery, condition), ..] = entries[..] else {
+            panic!("the first entry is not the expectation: {entries:?}");
+        };
+        assert_eq!(condition.to_string(), "logs equal");
+        assert_eq!(Vec::from_iter(timeline_actions(&plan).map(|action| action.index)), [1, 2, 3]);
+    }
+
+    #[test]
+    fn chaos_actions_have_no_annotations() {
+        let plan = annotated_plan();
+        assert!(chaos_actions(&plan).any(|(pick, action)| pick.act != *action));
+        assert_eq!(Vec::from_iter(chaos_actions(&plan).map(|(_, action)| action)), [&Act::Heal, &Act::Ring]);
+    }
 }

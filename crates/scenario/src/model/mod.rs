@@ -1,6 +1,6 @@
 //! What a run needs, with every random value drawn.
 
 pub(crate) mod action;
-mod annotations;
+pub(crate) mod annotations;
 pub mod per_node;
 pub mod plan;

@@ -395,3 +395,17 @@ pub enum Bound {
     /// At least this.
     AtLeast(u64),
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn link_keeps_order_only_if_it_was_made_ordered() {
+        let reliable = LinkPlan::reliable(Distribution::constant(1));
+        assert!(!reliable.keeps_order());
+        let ordered = LinkPlan { duplicate: Chance::ALWAYS, reorder: Chance::ALWAYS, ..reliable }.in_order();
+        assert!(ordered.keeps_order());
+        assert_eq!((ordered.duplicate, ordered.reorder.happens(0, 12)), (Chance::NEVER, false));
+    }
+}

@@ -2,7 +2,8 @@
 
 use crate::file::action::written;
 use crate::file::to_json::{list, number, object, spread, time};
-use crate::model::plan::{Act, Chaos, Due, Pick, Plan, Strikes, TimelineAct};
+use crate::model::annotations::{DecodedAction, chaos_actions, timeline_actions};
+use crate::model::plan::{Act, Chaos, Due, Pick, Plan, Strikes};
 use crate::syntax::json::Json;
 
 /// The note for an act that does nothing and has no note, because a file cannot contain such an act.
@@ -10,14 +11,15 @@ const SILENCE: &str = "...";
 
 /// Returns true if anything in a plan wipes disks.
 pub(super) fn does_wipe(plan: &Plan) -> bool {
-    let picks = plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| &pick.act);
-    plan.timeline.iter().map(|act| &act.act).chain(picks).any(|act| matches!(act.bare(), Act::Wipe(_)))
+    let picks = chaos_actions(plan).map(|(_, action)| action);
+    timeline_actions(plan).map(|one| one.action).chain(picks).any(|action| matches!(action, Act::Wipe(_)))
 }
 
 /// One act of the timeline.
-pub(super) fn entry(act: &TimelineAct) -> Json {
+pub(super) fn entry(decoded: DecodedAction<'_>) -> Json {
+    let DecodedAction { action, id, entry: act, .. } = decoded;
     let mut json = object([]);
-    act.id().iter().for_each(|id| json.push("id", Json::text(id)));
+    id.iter().for_each(|id| json.push("id", Json::text(id)));
     match &act.due {
         Due::At(at) => json.push("at", time(*at)),
         Due::When(_, after) | Due::Whenever(_, after) => {
@@ -30,11 +32,11 @@ pub(super) fn entry(act: &TimelineAct) -> Json {
     if matches!(act.due, Due::Whenever(..)) {
         json.push("waits", Json::Leaf("false".to_owned()));
     }
-    let silent = *act.act.bare() == Act::Nothing && act.note.is_none();
+    let silent = *action == Act::Nothing && act.note.is_none();
     let note = act.note.as_deref().or(silent.then_some(SILENCE));
     note.iter().for_each(|note| json.push("note", Json::text(note)));
-    if *act.act.bare() != Act::Nothing {
-        json.push("do", written(&act.act));
+    if *action != Act::Nothing {
+        json.push("do", written(action));
     }
     act.lasts.iter().for_each(|lasts| json.push("for", time(*lasts)));
     if act.standing {

@@ -11,6 +11,7 @@ use crate::file::exemptions::write_exemptions;
 use crate::file::resolved::put_on_the_water;
 use crate::file::to_json::{list, nodes, number, object, time};
 use crate::measure::Measure;
+use crate::model::annotations::timeline_actions;
 use crate::model::plan::{Bound, Expect, Plan, Stored, SystemConfig, Timing};
 use crate::syntax::json::Json;
 use crate::write::acts::{chaos, does_wipe, entry};
@@ -57,7 +58,7 @@ pub(crate) fn written(plan: &Plan, found: Option<&Found>, about: &str, exemption
         ("clock", clock(&plan.clock)),
         ("start", list(plan.stored.iter().map(stored))),
         ("clients", list(plan.clients.iter().map(clients))),
-        ("timeline", list(plan.actions().map(entry))),
+        ("timeline", list(timeline_actions(plan).map(entry))),
         ("chaos", list(plan.chaos.iter().map(chaos))),
     ];
     for (name, part) in parts {

@@ -39,6 +39,7 @@ impl Wish {
 impl<S: System> World<S> {
     /// Lets an administrator ask these nodes for something. `asked` is how the act names them. Returns `None` if that is
     /// not possible now.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the plan of a world has no annotations")]
     pub(crate) fn administer(
         &mut self,
         nodes: u64,
@@ -68,7 +69,7 @@ impl<S: System> World<S> {
                     world.receive(node, Input::Snapshot);
                 }
             }),
-            Order::Annotated(_) | _ => return None,
+            _ => return None,
         }
         Some(Sequel::Nothing)
     }

@@ -11,7 +11,7 @@ impl<S: System> World<S> {
         let now = self.environment.now;
         if let Some(story) = &mut self.environment.story
             && act.target() != Some(Target::Nodes(0))
-            && (!matches!(act.bare(), Act::Timeout(_)) || self.systems.can_force_timeouts())
+            && (!matches!(act, Act::Timeout(_)) || self.systems.can_force_timeouts())
         {
             story.tell(now, act, lasts);
         }

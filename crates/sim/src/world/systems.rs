@@ -7,6 +7,7 @@ use crate::world::panic::configured;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::internal::{chaos_actions, timeline_actions};
 
 /// The system of each node.
 pub(crate) struct Systems<S> {
@@ -60,9 +61,9 @@ impl<S: System> Systems<S> {
         let systems = Self { distinct, positions };
         if !systems.can_force_timeouts()
             && plan.chaos.is_empty()
-            && let Some(place) = plan.timeline.iter().position(|it| matches!(it.act.bare(), Act::Timeout(_)))
+            && let Some(timeout) = timeline_actions(plan).find(|one| matches!(one.action, Act::Timeout(_)))
         {
-            return Err(unforceable(plan, &format!("timeline action {}", place + 1)));
+            return Err(unforceable(plan, &format!("timeline action {}", timeout.index + 1)));
         }
         Ok(systems)
     }
@@ -111,19 +112,20 @@ fn wrong_members(plan: &Plan) -> Option<String> {
 
 /// The abilities that the acts of a plan need, each with the place of the act. A kind of act that swarm mode has
 /// switched off in this run counts, too, so that all seeds of a scenario need the same.
+#[expect(clippy::wildcard_enum_match_arm, reason = "decoded actions have no other orders")]
 fn needs(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
     let need = |act: &Act| {
-        let Act::Administer(_, order) = act.bare() else { return None };
+        let Act::Administer(_, order) = act else { return None };
         match order {
             Order::Transfer(_) => Some(Ability::Transfer),
             Order::Members(_) | Order::ReplaceDisk | Order::SwapDisk => Some(Ability::Members),
             Order::Snapshot => Some(Ability::Snapshots),
-            Order::Annotated(_) | _ => None,
+            _ => None,
         }
     };
-    let timeline = (1..)
-        .zip(&plan.timeline)
-        .filter_map(move |(number, entry)| Some((need(&entry.act)?, format!("timeline action {number}"))));
-    let picks = plan.chaos.iter().flat_map(|chaos| &chaos.pick);
-    timeline.chain(picks.filter_map(move |pick| Some((need(&pick.act)?, "`chaos`".to_owned()))))
+    let timeline = timeline_actions(plan)
+        .filter_map(move |one| Some((need(one.action)?, format!("timeline action {}", one.index + 1))));
+    let picks =
+        chaos_actions(plan).filter_map(move |(_, action)| Some((need(action)?, "`chaos`".to_owned())));
+    timeline.chain(picks)
 }

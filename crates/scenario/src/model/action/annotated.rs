@@ -63,4 +63,8 @@ impl Act {
     pub(crate) fn annotated(&self) -> Option<&Annotated> {
         if let Self::Administer(_, Order::Annotated(annotated)) = self { Some(annotated) } else { None }
     }
+
+    pub(crate) fn annotated_mut(&mut self) -> Option<&mut Annotated> {
+        if let Self::Administer(_, Order::Annotated(annotated)) = self { Some(annotated) } else { None }
+    }
 }

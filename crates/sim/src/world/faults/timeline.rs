@@ -14,6 +14,7 @@ use crate::world::World;
 use crate::world::expectations::span;
 use crate::world::faults::Sequel;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::timeline_actions;
 
 /// How far an act is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +48,7 @@ impl Timeline {
     /// The timeline of a run.
     pub(crate) fn new(plan: &Plan, keys: &Keys) -> Self {
         let key = keys.key(Purpose::Timeline, 0);
-        let triggers: Vec<_> = plan.actions().map(crate::plan::TimelineAct::trigger).collect();
+        let triggers: Vec<_> = timeline_actions(plan).map(|action| action.trigger()).collect();
         let progress = vec![Progress::Ahead; triggers.len()];
         let obstacles = vec![None; triggers.len()];
         let mut timeline = Self { key, progress, triggers, obstacles, restless: 0, standing: Vec::new() };

@@ -1,12 +1,13 @@
 //! Records when the requests of timeline entries with an `id` complete, for `completed(ID)`.
 
-use crate::plan::{Act, Order, Plan, Target, TimelineAct};
+use crate::plan::{Act, Order, Plan, Target};
 use crate::predicate::Aspects;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::requests::Requests;
 use std::ops::Range;
 use whitewater_check::types::{Command, Nanos};
+use whitewater_scenario::internal::{DecodedAction, timeline_actions};
 
 /// A transfer is abandoned after one election timeout (thesis §3.10), and its election may take another.
 /// A target that wins later than that was not elected because of the transfer.
@@ -61,16 +62,16 @@ pub(crate) struct RequestCounts([(Kind, usize); 4]);
 
 impl Completions {
     pub(super) fn new(plan: &Plan) -> Self {
-        let tracked = |(number, entry): (usize, &TimelineAct)| {
+        let tracked = |(number, entry): (usize, DecodedAction<'_>)| {
             Some(Tracked {
                 number,
-                id: entry.id()?.to_owned(),
+                id: entry.id?.to_owned(),
                 state: State::NotRequested,
                 response_time: None,
             })
         };
         Self {
-            entries: plan.actions().enumerate().filter_map(tracked).collect(),
+            entries: timeline_actions(plan).enumerate().filter_map(tracked).collect(),
             pending: 0,
             commands: Vec::new(),
         }
