@@ -2,7 +2,7 @@
 //!
 //! In a plan they have the node before their name: `n3.entries_per_append`.
 
-use crate::model::plan::SystemConfig;
+use crate::model::plan::{FEATURES, SystemConfig};
 use crate::syntax::lexer::node_of_name;
 use std::borrow::Cow;
 use whitewater_check::types::NodeId;
@@ -56,6 +56,16 @@ impl SystemConfig {
             Some((of, bug)) => (of == node).then_some(bug),
         }));
         Cow::Owned(config)
+    }
+
+    /// Returns the settings for running on the system `name` instead. Keeps the bugs and the enabled
+    /// [`FEATURES`], and drops all other options.
+    #[must_use]
+    pub fn moved_to(&self, name: &str) -> Self {
+        let is_feature = |option: &str| FEATURES.contains(&option.rsplit('.').next().unwrap_or(option));
+        let options = self.options.iter().filter(|(option, value)| **value > 0 && is_feature(option));
+        let options = options.map(|(option, value)| (option.clone(), *value)).collect();
+        Self { name: name.to_owned(), options, bug: self.bug.clone() }
     }
 
     /// Renumbers the per-node options and bugs. `new` maps an old ID to a new one, or to `None` to drop that

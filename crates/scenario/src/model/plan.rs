@@ -113,18 +113,6 @@ pub const PROGRAM: &str = "program";
 /// Without this option, all nodes are members for ever.
 pub const MEMBERS: &str = "members";
 
-impl SystemConfig {
-    /// Returns the settings for running on the system `name` instead. Keeps the bugs and the enabled
-    /// [`FEATURES`], and drops all other options.
-    #[must_use]
-    pub fn moved_to(&self, name: &str) -> Self {
-        let is_feature = |option: &str| FEATURES.contains(&option.rsplit('.').next().unwrap_or(option));
-        let options = self.options.iter().filter(|(option, value)| **value > 0 && is_feature(option));
-        let options = options.map(|(option, value)| (option.clone(), *value)).collect();
-        Self { name: name.to_owned(), options, bug: self.bug.clone() }
-    }
-}
-
 /// The former name of [`SystemConfig`].
 #[deprecated(note = "use `SystemConfig`")]
 pub type SystemChoice = SystemConfig;
