@@ -3,3 +3,48 @@
 pub use crate::model::annotations::{
     DecodedAction, DecodedEntry, chaos_actions, timeline_actions, timeline_entries,
 };
+
+use crate::model::per_node::of_one_node;
+use crate::model::plan::SystemConfig;
+use whitewater_check::types::NodeId;
+
+/// An option or a bug that applies to one node only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeSetting<'a> {
+    /// The node that it applies to.
+    pub node: NodeId,
+    /// Its name, such as `entries_per_append`.
+    pub name: &'a str,
+    /// Its name with the node, as error messages quote it.
+    pub full_name: &'a str,
+}
+
+/// Accessors for the per-node settings of a [`SystemConfig`].
+pub trait SystemConfigExt {
+    /// The options, and then the bugs, that apply to one node only.
+    fn node_settings(&self) -> impl Iterator<Item = NodeSetting<'_>>;
+}
+
+impl SystemConfigExt for SystemConfig {
+    fn node_settings(&self) -> impl Iterator<Item = NodeSetting<'_>> {
+        self.names().filter_map(|full_name| {
+            of_one_node(full_name).map(|(node, name)| NodeSetting { node, name, full_name })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn node_settings_omit_cluster_wide_options_and_bugs() {
+        let options = ["a", "n2.a", "n64.a", "name.a"].map(|name| (name.to_owned(), 1)).into();
+        let config = SystemConfig { name: "x".to_owned(), options, bug: Some("k + n3.l".to_owned()) };
+        let expected = [
+            NodeSetting { node: NodeId(1), name: "a", full_name: "n2.a" },
+            NodeSetting { node: NodeId(2), name: "l", full_name: "n3.l" },
+        ];
+        assert_eq!(Vec::from_iter(config.node_settings()), expected);
+    }
+}

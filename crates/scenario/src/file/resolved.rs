@@ -5,7 +5,7 @@
 
 use crate::file::capsule::Found;
 use crate::file::exemptions::write_exemptions;
-use crate::model::per_node::of_one_node;
+use crate::model::per_node::{of_one_node, together, with_node_prefix};
 use crate::model::plan::{Plan, SystemConfig};
 use crate::syntax::json::Json;
 use crate::syntax::path::Path;
@@ -51,11 +51,11 @@ pub(crate) fn put_on_the_water(system: &SystemConfig) -> Json {
     for bug in system.bugs() {
         let (place, bug) = match of_one_node(bug) {
             None => ("bug".to_owned(), bug),
-            Some((node, bug)) => (format!("{node}.bug"), bug),
+            Some((node, bug)) => (with_node_prefix(node, "bug"), bug),
         };
         bugs.entry(place).or_default().push(bug);
     }
-    let bugs = bugs.into_iter().map(|(place, bugs)| (place, Json::text(&bugs.join("+"))));
+    let bugs = bugs.into_iter().filter_map(|(place, bugs)| Some((place, Json::text(&together(bugs)?))));
     let mut cluster = Vec::new();
     let mut single: BTreeMap<NodeId, Vec<(String, Json)>> = BTreeMap::new();
     for (name, value) in system.options.iter().map(number).chain(bugs) {

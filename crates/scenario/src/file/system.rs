@@ -8,7 +8,7 @@
 
 use crate::file::draw::{Draw, Drawing};
 use crate::file::option_value::OptionValue;
-use crate::model::per_node::{each_bug, of_one_node, together};
+use crate::model::per_node::{each_bug, of_one_node, together, with_node_prefix};
 use crate::model::plan::SystemConfig;
 use crate::syntax::lexer::{looks_like_node, node_of_name};
 use crate::syntax::path::Path;
@@ -36,9 +36,13 @@ struct Settings {
 
 impl Settings {
     /// Adds what only one node has.
-    fn add(&mut self, node: &str, own: Self) {
-        self.options.extend(own.options.into_iter().map(|(name, value)| (format!("{node}.{name}"), value)));
-        own.bug.iter().flat_map(|bugs| each_bug(bugs)).for_each(|bug| self.plant(&format!("{node}.{bug}")));
+    fn add(&mut self, node: NodeId, own: Self) {
+        self.options
+            .extend(own.options.into_iter().map(|(name, value)| (with_node_prefix(node, &name), value)));
+        own.bug
+            .iter()
+            .flat_map(|bugs| each_bug(bugs))
+            .for_each(|bug| self.plant(&with_node_prefix(node, bug)));
     }
 
     fn plant(&mut self, bug: &str) {
@@ -48,8 +52,8 @@ impl Settings {
 
 /// Calls `then` with the path to an option. `name` is its name in a plan.
 pub(crate) fn at_option<T>(system: &Path<'_>, name: &str, then: impl FnOnce(&Path<'_>) -> T) -> T {
-    match name.split_once('.').filter(|_| of_one_node(name).is_some()) {
-        Some((node, name)) => then(&system.field(node).field(name)),
+    match of_one_node(name) {
+        Some((node, name)) => then(&system.field(&node.to_string()).field(name)),
         None => then(&system.field(name)),
     }
 }
@@ -143,11 +147,11 @@ impl<'de> Visitor<'de> for SettingsVisitor {
             if key == "bug" {
                 settings.plant(&map.next_value::<String>()?);
             } else if looks_like_node(&key) {
-                if node_of_name(&key).is_none() {
+                let Some(node) = node_of_name(&key) else {
                     let what = format!("unknown node `{key}`, expected a name from n1 to n63");
                     return Err(de::Error::custom(what));
-                }
-                settings.add(&key, map.next_value()?);
+                };
+                settings.add(node, map.next_value()?);
             } else {
                 settings.options.insert(key, map.next_value::<OptionValue>()?.0);
             }

@@ -14,6 +14,11 @@ pub fn of_one_node(name: &str) -> Option<(NodeId, &str)> {
     Some((node_of_name(node)?, name))
 }
 
+/// The name under which a plan stores an option or a bug of one node.
+pub(crate) fn with_node_prefix(node: NodeId, name: &str) -> String {
+    format!("{node}.{name}")
+}
+
 /// Each of the bugs in a text with a `+` between them.
 pub fn each_bug(bugs: &str) -> impl Iterator<Item = &str> {
     bugs.split('+').map(str::trim)
@@ -74,7 +79,7 @@ impl SystemConfig {
     pub fn renumbered(&self, new: impl Fn(NodeId) -> Option<NodeId>) -> Self {
         let renamed = |name: &str| match of_one_node(name) {
             None => Some(name.to_owned()),
-            Some((node, name)) => new(node).map(|node| format!("{node}.{name}")),
+            Some((node, name)) => new(node).map(|node| with_node_prefix(node, name)),
         };
         let options = self.options.iter().filter_map(|(name, value)| Some((renamed(name)?, *value)));
         let bug = together(self.bugs().filter_map(renamed));

@@ -4,7 +4,7 @@
 use crate::file::File;
 use crate::file::draw::Draw;
 use crate::file::system::at_option;
-use crate::model::per_node::{of_one_node, together};
+use crate::model::per_node::{of_one_node, together, with_node_prefix};
 use crate::model::plan::SystemConfig;
 use crate::scenario::Scenario;
 use crate::syntax::diagnostic::Diagnostic;
@@ -101,7 +101,7 @@ pub(crate) fn places(file: &File, tree: &Node) -> BTreeMap<Part, Range<usize>> {
     let options = file.system.options().map(|(name, _)| (Part::Option(name.to_owned()), field(name)));
     let bug = file.system.bugs().next().map(|bug| match of_one_node(bug) {
         None => (Part::Bug, field("bug")),
-        Some((node, _)) => (Part::Bug, field(&format!("{node}.bug"))),
+        Some((node, _)) => (Part::Bug, field(&with_node_prefix(node, "bug"))),
     });
     options.chain(bug).chain([(Part::System, name(tree))]).collect()
 }

@@ -2,12 +2,11 @@
 
 use crate::plan::{Act, MEMBERS, Order, Plan, SystemConfig};
 use crate::replica::{Ability, ElectionTimer, System, Unsupported};
-use crate::single::of_one_node;
 use crate::world::panic::configured;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::internal::{chaos_actions, timeline_actions};
+use whitewater_scenario::internal::{SystemConfigExt, chaos_actions, timeline_actions};
 
 /// The system of each node.
 pub(crate) struct Systems<S> {
@@ -24,8 +23,8 @@ impl<S: System> Systems<S> {
     /// If the system does not have what the plan asks for, or the cluster does not have a node that its choice names.
     pub(crate) fn configure(plan: &Plan) -> Result<Self, Unsupported> {
         let (choice, nodes) = (&plan.system, plan.nodes);
-        let is_beyond = |name: &&str| of_one_node(name).is_some_and(|(node, _)| node.0 >= nodes);
-        if let Some(name) = choice.names().find(is_beyond) {
+        if let Some(setting) = choice.node_settings().find(|setting| setting.node.0 >= nodes) {
+            let name = setting.full_name;
             return Err(Unsupported(format!("`{name}` refers to a node outside this {nodes}-node cluster")));
         }
         if let Some(fault) = wrong_members(plan) {
@@ -95,8 +94,8 @@ pub(crate) fn unforceable(plan: &Plan, user: &str) -> Unsupported {
 
 /// What is wrong with the option `members`, if anything is.
 fn wrong_members(plan: &Plan) -> Option<String> {
-    let of_one_node = |name: &&str| of_one_node(name).is_some_and(|(_, name)| name == MEMBERS);
-    if let Some(name) = plan.system.names().find(of_one_node) {
+    if let Some(setting) = plan.system.node_settings().find(|setting| setting.name == MEMBERS) {
+        let name = setting.full_name;
         return Some(format!("`{name}` cannot be set per node; set `{MEMBERS}` for the whole cluster"));
     }
     let members = *plan.system.options.get(MEMBERS)?;

@@ -355,6 +355,7 @@ pub const BUGS: &[Bug] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
+    use whitewater_sim::single::each_bug;
 
     #[test]
     fn bugs_are_in_order_and_name_what_must_catch_them() {
@@ -370,7 +371,7 @@ mod tests {
 
     #[test]
     fn several_bugs_are_planted_together_unless_they_change_the_same() {
-        let refusal = |names: &str| planted(names.split('+')).err().map(|Unsupported(why)| why);
+        let refusal = |names: &str| planted(each_bug(names)).err().map(|Unsupported(why)| why);
         assert_eq!(refusal("votes-twice+forgets-vote+commits-older-term"), None);
         let (rules, driver) = planted(["votes-twice", "skips-replay"].into_iter()).expect("they get along");
         assert_eq!(
