@@ -24,6 +24,8 @@ mod causes;
 pub mod debug;
 pub mod explore;
 mod failures;
+#[doc(hidden)]
+pub mod internal;
 mod jobs;
 mod planted_bugs;
 pub mod recording;

@@ -31,6 +31,8 @@ mod environment;
 pub mod explore;
 pub mod interleave;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod memory;
 mod net;
 mod node;

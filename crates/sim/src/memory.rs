@@ -4,7 +4,8 @@
 //! machine. So a large run asks the allocator, from time to time, whether it could grow further.
 
 use crate::environment::Environment;
-use crate::verdict::{TERMINATES, Verdict};
+use crate::verdict::Verdict;
+use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 use crate::world::scene::Spectator;
 use std::hint::black_box;
 
@@ -75,7 +76,9 @@ pub fn can_render(verdict: &Verdict) -> bool {
 /// Returns true if a run was ended for lack of memory. Another run of its seed may end at a different step.
 #[must_use]
 pub fn ran_out(verdict: &Verdict) -> bool {
-    verdict.unmet().any(|unmet| unmet.what == TERMINATES && unmet.measured.starts_with(OUT_OF_MEMORY))
+    verdict.unmet().any(|unmet| {
+        unmet.kind() == ExpectationKind::Termination && unmet.measured.starts_with(OUT_OF_MEMORY)
+    })
 }
 
 fn can_allocate(bytes: u64) -> bool {

@@ -1,11 +1,15 @@
 //! The verdict on one run: its violations, its expectations, and what was counted and measured.
 
+pub(crate) mod kind;
+
 pub use whitewater_scenario::ladder::Rung;
 
 use crate::family::Family;
 use crate::measure::{Histogram, Measure};
+use crate::plan::Quantifier;
 use crate::record::actions::Story;
 use crate::record::trace::Record;
+use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 use whitewater_check::finding::{Early, Finding};
 use whitewater_check::history::History;
 use whitewater_check::markers::Markers;
@@ -99,14 +103,19 @@ impl Measured {
     /// The expectation `what` as reports print it, for example `cluster recovers after faults end`.
     #[must_use]
     pub fn title_of(what: &str) -> &str {
-        match what {
-            SETTLES => "cluster recovers after faults end",
-            SETTLES_IF_IT_CAN => "liveness check skipped",
-            PROBE_OMITTED => "liveness probe omitted",
-            JUDGE_DECIDES => "linearizability search finishes",
-            TIMELINE_RUNS => "every timeline action runs",
-            TERMINATES => "run terminates",
-            other => other,
+        match ExpectationKind::of(what) {
+            ExpectationKind::Recovery => "cluster recovers after faults end",
+            ExpectationKind::RecoverySkipped => "liveness check skipped",
+            ExpectationKind::ProbeOmitted => "liveness probe omitted",
+            ExpectationKind::SearchFinishes => "linearizability search finishes",
+            ExpectationKind::TimelineRuns => "every timeline action runs",
+            ExpectationKind::Termination => "run terminates",
+            ExpectationKind::Violation(_)
+            | ExpectationKind::LeaderWithin(_)
+            | ExpectationKind::CommittedAtLeast(_)
+            | ExpectationKind::Condition(..)
+            | ExpectationKind::Percentile(..)
+            | ExpectationKind::Other(_) => what,
         }
     }
 
@@ -117,43 +126,48 @@ impl Measured {
         if self.held {
             return format!("{}: {measured}", Self::title_of(what));
         }
-        match what.as_str() {
+        let found = measured.strip_prefix("no: ").unwrap_or("it was false");
+        match self.kind() {
             // Older campaign folders store only the end of the sentence.
-            SETTLES | JUDGE_DECIDES if measured.starts_with("not within") => {
+            ExpectationKind::Recovery | ExpectationKind::SearchFinishes
+                if measured.starts_with("not within") =>
+            {
                 format!("{}: {measured}", Self::title_of(what))
             }
             // The measured text of these is a complete sentence.
-            SETTLES | JUDGE_DECIDES | TIMELINE_RUNS => measured.clone(),
-            TERMINATES => format!("run did not terminate: {measured}"),
-            _ => unmet_in_scenario(what, measured),
+            ExpectationKind::Recovery | ExpectationKind::SearchFinishes | ExpectationKind::TimelineRuns => {
+                measured.clone()
+            }
+            ExpectationKind::Termination => format!("run did not terminate: {measured}"),
+            ExpectationKind::Violation(property) => {
+                let verb = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };
+                format!("expected a violation of {property}, but {measured}{verb}")
+            }
+            ExpectationKind::LeaderWithin(limit) => match measured.as_str() {
+                "no leader" => format!("no leader was elected within {limit}"),
+                time => format!("no leader was elected within {limit} (first leader at {time})"),
+            },
+            ExpectationKind::CommittedAtLeast(min) => {
+                format!("too few client commands committed: {measured}, expected at least {min}")
+            }
+            ExpectationKind::Condition(Quantifier::Finally, predicate) => {
+                format!("expected `{predicate}` at the end of the run, but {found}")
+            }
+            ExpectationKind::Condition(Quantifier::BeforeRecovery, predicate) => {
+                format!("expected `{predicate}` before the recovery check, but {found}")
+            }
+            ExpectationKind::Condition(Quantifier::Sometimes, predicate) => {
+                format!("expected `{predicate}` at some point, but it was never true")
+            }
+            ExpectationKind::Condition(Quantifier::Never, predicate) => {
+                format!("expected `{predicate}` never to be true, but it was {measured}")
+            }
+            ExpectationKind::Condition(..)
+            | ExpectationKind::Percentile(..)
+            | ExpectationKind::RecoverySkipped
+            | ExpectationKind::ProbeOmitted
+            | ExpectationKind::Other(_) => format!("expected {what}, measured {measured}"),
         }
-    }
-}
-
-/// The sentence for an unmet entry of a scenario's `expect` list.
-fn unmet_in_scenario(what: &str, measured: &str) -> String {
-    if let Some(property) = what.strip_prefix(VIOLATES) {
-        let verb = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };
-        format!("expected a violation of {property}, but {measured}{verb}")
-    } else if let Some(limit) = what.strip_prefix("leader within ") {
-        match measured {
-            "no leader" => format!("no leader was elected within {limit}"),
-            time => format!("no leader was elected within {limit} (first leader at {time})"),
-        }
-    } else if let Some(min) = what.strip_prefix("committed at least ") {
-        format!("too few client commands committed: {measured}, expected at least {min}")
-    } else if let Some(predicate) = what.strip_prefix("finally ") {
-        let found = measured.strip_prefix("no: ").unwrap_or("it was false");
-        format!("expected `{predicate}` at the end of the run, but {found}")
-    } else if let Some(predicate) = what.strip_prefix("before_recovery ") {
-        let found = measured.strip_prefix("no: ").unwrap_or("it was false");
-        format!("expected `{predicate}` before the recovery check, but {found}")
-    } else if let Some(predicate) = what.strip_prefix("sometimes ") {
-        format!("expected `{predicate}` at some point, but it was never true")
-    } else if let Some(predicate) = what.strip_prefix(NEVER) {
-        format!("expected `{predicate}` never to be true, but it was {measured}")
-    } else {
-        format!("expected {what}, measured {measured}")
     }
 }
 
@@ -184,14 +198,16 @@ impl Verdict {
     /// Why the cluster did not have to settle, if the run ended as [`Settling::Impossible`].
     #[must_use]
     pub fn excuse(&self) -> Option<&str> {
-        let excused = self.expected.iter().find(|expected| expected.what == SETTLES_IF_IT_CAN)?;
+        let excused =
+            self.expected.iter().find(|expected| expected.kind() == ExpectationKind::RecoverySkipped)?;
         Some(&excused.measured)
     }
 
     /// What the run left unfinished, if the probe that would repeat it could not run.
     #[must_use]
     pub fn omitted_probe(&self) -> Option<&str> {
-        let omitted = self.expected.iter().find(|expected| expected.what == PROBE_OMITTED)?;
+        let omitted =
+            self.expected.iter().find(|expected| expected.kind() == ExpectationKind::ProbeOmitted)?;
         Some(&omitted.measured)
     }
 
@@ -213,7 +229,7 @@ impl Verdict {
     /// expected, too.
     #[must_use]
     pub fn expects_violation(&self) -> bool {
-        self.expected.iter().any(|expected| expected.what.starts_with(VIOLATES))
+        self.expected.iter().any(|expected| matches!(expected.kind(), ExpectationKind::Violation(_)))
     }
 
     /// Every finding: the violation first, then the early ones.
@@ -233,30 +249,19 @@ impl Verdict {
     }
 
     fn is_expected(&self, property: Property) -> bool {
-        let named = |expected: &Measured| expected.what == format!("{VIOLATES}{}", property.name());
-        let came = |expected: &Measured| expected.held && expected.what.starts_with(VIOLATES);
+        let named = |expected: &Measured| expected.kind() == ExpectationKind::Violation(property.name());
+        let came =
+            |expected: &Measured| expected.held && matches!(expected.kind(), ExpectationKind::Violation(_));
         let early = self.early.iter().any(|early| early.finding.property == property);
         self.expected.iter().any(named) || early && self.expected.iter().any(came)
     }
 }
-
-/// How the text of an expected violation begins.
-pub(crate) const VIOLATES: &str = "violates ";
-
-/// How the text of a `never` expectation begins.
-pub(crate) const NEVER: &str = "never ";
 
 /// The key of the expectation that the cluster recovers after faults end.
 pub const SETTLES: &str = "settles once faults have ended";
 
 /// The key of the expectation that the linearizability search finishes. A run that misses it is undecided.
 pub const JUDGE_DECIDES: &str = "the judge comes to an end";
-
-/// The key of the expectation that every action of the timeline runs.
-pub(crate) const TIMELINE_RUNS: &str = "every act of the timeline comes due";
-
-/// The key of the expectation that the run terminates.
-pub(crate) const TERMINATES: &str = "comes to an end";
 
 /// The key of a liveness check that was skipped because an injected fault prevents recovery. It counts as
 /// met, and the measured text gives the reason.

@@ -9,6 +9,8 @@ use crate::causes::steps::causes;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
+use whitewater_sim::internal::ExpectationKind;
+use whitewater_sim::plan::Quantifier;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, What};
 
@@ -48,10 +50,20 @@ const STALLS: [(Stall, &str); 5] = [
     (Stall::CatchUp, "catch_up"),
 ];
 
-/// The trail of the unmet expectation with this text.
-pub(crate) fn of_expectation(text: &str) -> Vec<&'static str> {
-    let kind = EXPECTATIONS.into_iter().find(|kind| text.starts_with(&kind.replace('_', " ")));
-    [EXPECTATION].into_iter().chain(kind).collect()
+/// The trail of an unmet expectation of this kind.
+#[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds share one trail")]
+pub(crate) fn of_expectation(kind: ExpectationKind<'_>) -> Vec<&'static str> {
+    let [violates, leader_within, committed_at_least, finally, sometimes, never] = EXPECTATIONS;
+    let word = match kind {
+        ExpectationKind::Violation(_) => Some(violates),
+        ExpectationKind::LeaderWithin(_) => Some(leader_within),
+        ExpectationKind::CommittedAtLeast(_) => Some(committed_at_least),
+        ExpectationKind::Condition(Quantifier::Finally, _) => Some(finally),
+        ExpectationKind::Condition(Quantifier::Sometimes, _) => Some(sometimes),
+        ExpectationKind::Condition(Quantifier::Never, _) => Some(never),
+        _ => None,
+    };
+    [EXPECTATION].into_iter().chain(word).collect()
 }
 
 /// The trail of a finding, latest first. It is empty for properties that are not about a single step, such as the

@@ -12,7 +12,7 @@ use crate::why::Story;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
 use whitewater_sim::chance::mix;
-use whitewater_sim::expectations::SETTLES;
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::Verdict;
 
 /// The largest number of groups that are kept for a scenario. If there are more, the last ones in the order of their
@@ -80,7 +80,7 @@ impl Group {
     pub fn of(file: &str, verdict: &Verdict) -> Option<Self> {
         let finding = failure(verdict)?;
         let trail = match unmet_expectation(verdict) {
-            Some(unmet) => of_expectation(&unmet.what),
+            Some(unmet) => of_expectation(unmet.kind()),
             None => trail(&verdict.trace, &finding),
         };
         Some(Self {
@@ -110,7 +110,10 @@ impl Group {
     pub fn covers(&self, expectation: &str) -> bool {
         match self.is_unmet_expectation() {
             true => self.facts.iter().any(|fact| fact.starts_with(&fact_prefix(expectation))),
-            false => self.property == Property::Progress && expectation == SETTLES,
+            false => {
+                self.property == Property::Progress
+                    && ExpectationKind::of(expectation) == ExpectationKind::Recovery
+            }
         }
     }
 

@@ -34,6 +34,7 @@ use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_sim::contents::Content;
+use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::plan::{CrashLeaves, Plan};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -265,7 +266,8 @@ impl Film {
 
     /// The history of the condition of the unmet expectation with this key.
     pub(crate) fn condition(&self, key: &str) -> Option<&ConditionHistory> {
-        self.conditions.iter().find(|it| second_pass::condition_key(it.quantifier, &it.condition) == key)
+        let ExpectationKind::Condition(quantifier, text) = ExpectationKind::of(key) else { return None };
+        self.conditions.iter().find(|it| it.quantifier == quantifier && it.condition.to_string() == text)
     }
 
     /// The timers of a node at a moment.

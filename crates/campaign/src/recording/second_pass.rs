@@ -9,6 +9,7 @@ use crate::recording::tape::receives;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
 use whitewater_sim::decoded::TraceEvent;
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::plan::{Expect, Plan, Quantifier};
 use whitewater_sim::predicate::Condition;
 use whitewater_sim::verdict::Verdict;
@@ -23,11 +24,6 @@ pub(super) fn needed(recorded: &Detail, plan: &Plan, verdict: &Verdict, film: &F
     }
 }
 
-/// The key of an expectation on a condition, as in `Measured::what`.
-pub(super) fn condition_key(quantifier: Quantifier, condition: &Condition) -> String {
-    format!("{} {condition}", quantifier.name())
-}
-
 /// The expectations on conditions that the run missed. A missed `sometimes` has no history to record.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other expectations have no condition that was true")]
 fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
@@ -37,8 +33,9 @@ fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Conditio
         _ => None,
     });
     let is_unmet = |(quantifier, condition): &(Quantifier, Condition)| {
-        let key = condition_key(*quantifier, condition);
-        *quantifier != Quantifier::Sometimes && verdict.unmet().any(|unmet| unmet.what == key)
+        let text = condition.to_string();
+        let kind = ExpectationKind::Condition(*quantifier, &text);
+        *quantifier != Quantifier::Sometimes && verdict.unmet().any(|unmet| unmet.kind() == kind)
     };
     basic.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
 }

@@ -24,8 +24,9 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Entry, NodeId};
 use whitewater_sim::decoded::TraceEvent;
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::trace::{LogLine, Record, What};
-use whitewater_sim::verdict::{Measured, Outcome, PROBE_OMITTED, SETTLES_IF_IT_CAN, Verdict};
+use whitewater_sim::verdict::{Measured, Outcome, Verdict};
 
 #[derive(Serialize)]
 struct Head<'a> {
@@ -219,7 +220,9 @@ fn head<'a>(
 
 /// What a single run has not checked.
 fn unchecked(verdict: &Verdict) -> impl Iterator<Item = String> {
-    let is_skip = |one: &&Measured| [SETTLES_IF_IT_CAN, PROBE_OMITTED].contains(&one.what.as_str());
+    let is_skip = |one: &&Measured| {
+        matches!(one.kind(), ExpectationKind::RecoverySkipped | ExpectationKind::ProbeOmitted)
+    };
     let pooled = verdict
         .expected
         .iter()

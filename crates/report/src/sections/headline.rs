@@ -7,7 +7,7 @@ use whitewater_campaign::group::Group;
 use whitewater_campaign::why::Story;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Class, Property};
-use whitewater_sim::expectations::SETTLES;
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::scenario::found::Found;
 use whitewater_sim::verdict::{Measured, Verdict};
 
@@ -106,9 +106,9 @@ pub(crate) fn fact_lines(finding: &Finding, story: &Story) -> Page {
 
 /// The expectations that a run did not meet. A stall is shown alone, because it makes a run miss others.
 pub(crate) fn unmet_lines(verdict: &Verdict) -> Page {
-    let stalled = verdict.unmet().any(|unmet| unmet.what == SETTLES);
+    let stalled = verdict.unmet().any(|unmet| unmet.kind() == ExpectationKind::Recovery);
     let mut page = Page::new();
-    for unmet in verdict.unmet().filter(|unmet| !stalled || unmet.what == SETTLES) {
+    for unmet in verdict.unmet().filter(|unmet| !stalled || unmet.kind() == ExpectationKind::Recovery) {
         page.append(detail(printable(&unmet.sentence())));
     }
     page

@@ -11,8 +11,9 @@ use crate::text::styled::{Page, Style, listed};
 use crate::timeline::text::{LogSource, trace_page};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::{Standing, Summary};
+use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::{Measured, PROBE_OMITTED, Verdict};
+use whitewater_sim::verdict::{Measured, Verdict};
 
 /// How much is shown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,7 +101,8 @@ fn trace(subject: &Subject, verdict: &Verdict, shown: Shown, logs: LogSource<'_>
 
 fn label(what: &str) -> String {
     // A verdict lists an omitted probe among its expectations, although no scenario expects one.
-    format!("{}{}", if what == PROBE_OMITTED { "" } else { "expect " }, Measured::title_of(what))
+    let verb = if ExpectationKind::of(what) == ExpectationKind::ProbeOmitted { "" } else { "expect " };
+    format!("{verb}{}", Measured::title_of(what))
 }
 
 /// The expectations with their results, the properties that could not be observed or are waived, and the digest.
@@ -117,7 +119,7 @@ fn expected(subject: &Subject, summary: &Summary) -> Page {
         }),
         None => summary.expectations.iter().for_each(|((place, what), fared)| match bounds.get(place) {
             Some(bound) => line(format!("expect {what}: {}", bound.measured)),
-            None if what == PROBE_OMITTED => {
+            None if ExpectationKind::of(what) == ExpectationKind::ProbeOmitted => {
                 line(format!("{} in {}", label(what), counted(fared.met, "run")));
             }
             None => {

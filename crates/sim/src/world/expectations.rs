@@ -6,7 +6,8 @@ pub use crate::verdict::{JUDGE_DECIDES, SETTLES, SETTLES_IF_IT_CAN};
 use crate::measure::{Histogram, Measure, Unit};
 use crate::plan::{Bound, Expect, Quantifier};
 use crate::replica::System;
-use crate::verdict::{Measured, PROBE_OMITTED, TERMINATES, TIMELINE_RUNS, VIOLATES};
+use crate::verdict::Measured;
+use crate::verdict::kind::ExpectationKind;
 use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::Expected;
@@ -29,19 +30,23 @@ impl<S: System> World<S> {
         numbered.extend(others.filter_map(|(number, expect)| Some((number, self.measure_value(expect)?))));
         numbered.sort_by_key(|(number, _)| *number);
         let mut measured: Vec<Measured> = numbered.into_iter().map(|(_, one)| one).collect();
-        measured
-            .extend(self.excuse().map(|excuse| Measured { held: true, ..own(SETTLES_IF_IT_CAN, excuse) }));
+        measured.extend(
+            self.excuse()
+                .map(|excuse| Measured { held: true, ..own(ExpectationKind::RecoverySkipped, excuse) }),
+        );
         let omitted = self.probes.omitted.map(str::to_owned);
-        measured.extend(omitted.map(|reason| Measured { held: true, ..own(PROBE_OMITTED, reason) }));
+        measured.extend(
+            omitted.map(|reason| Measured { held: true, ..own(ExpectationKind::ProbeOmitted, reason) }),
+        );
         if violated.is_some() || expects_violation(&self.plan) {
             return measured;
         }
         let undone = self.timeline.undone(&self.plan);
         if has_ended && !undone.is_empty() {
-            measured.push(own(TIMELINE_RUNS, undone.join("; ")));
+            measured.push(own(ExpectationKind::TimelineRuns, undone.join("; ")));
         }
         if let Some(stalled) = stalled {
-            measured.extend(stalled.facts.into_iter().map(|fact| own(SETTLES, fact.text)));
+            measured.extend(stalled.facts.into_iter().map(|fact| own(ExpectationKind::Recovery, fact.text)));
         }
         measured
     }
@@ -67,8 +72,12 @@ impl<S: System> World<S> {
     /// Measures an expectation, unless it is on a condition.
     fn measure_value(&self, expect: &Expect) -> Option<Measured> {
         let tally = &self.environment.tally;
-        let once =
-            |held: bool, what: String, measured: String| Measured { what, measured, held, over_seeds: false };
+        let once = |held: bool, kind: ExpectationKind<'_>, measured: String| Measured {
+            what: kind.to_string(),
+            measured,
+            held,
+            over_seeds: false,
+        };
         Some(match expect {
             Expect::Violates(property) => {
                 let found = self.found();
@@ -78,16 +87,20 @@ impl<S: System> World<S> {
                     true => "the system waives it",
                     false => measured.map_or("no property was violated", |property| property.name()),
                 };
-                once(held, format!("{VIOLATES}{}", property.name()), measured.to_owned())
+                once(held, ExpectationKind::Violation(property.name()), measured.to_owned())
             }
             Expect::LeaderWithin(limit) => {
                 let held = tally.first_leader.is_some_and(|time| time <= *limit);
                 let measured = tally.first_leader.map_or("no leader".to_owned(), span);
-                once(held, format!("leader within {}", span(*limit)), measured)
+                once(held, ExpectationKind::LeaderWithin(&span(*limit)), measured)
             }
             Expect::CommittedAtLeast(least) => {
                 let commits = tally.commits.saturating_sub(self.committed_while_settling());
-                once(commits >= *least, format!("committed at least {least}"), commits.to_string())
+                once(
+                    commits >= *least,
+                    ExpectationKind::CommittedAtLeast(&least.to_string()),
+                    commits.to_string(),
+                )
             }
             Expect::Measured { measure, percent, bound } => {
                 let values = self.environment.gauges.of(*measure);
@@ -144,7 +157,8 @@ impl<S: System> World<S> {
             (false, format!("no: {}", condition.values(&self.view()).join(", ")))
         };
         let over_seeds = self.plan.free && *quantifier == Quantifier::Sometimes;
-        Measured { what: format!("{} {condition}", quantifier.name()), measured, held, over_seeds }
+        let what = ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string();
+        Measured { what, measured, held, over_seeds }
     }
 }
 
@@ -170,7 +184,8 @@ pub fn bounded(
     let measured = values
         .quantile(percent)
         .map_or("no samples".to_owned(), |value| format!("{} (samples: {})", shown(value), values.count()));
-    Measured { what: format!("{measure} p{percent} {limit}"), measured, held, over_seeds }
+    let what = ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string();
+    Measured { what, measured, held, over_seeds }
 }
 
 /// A measured value in the unit of its measure.
@@ -184,9 +199,9 @@ pub fn amount(measure: Measure, value: u64) -> String {
 
 /// The expectation that a run ends, which was not met for this reason.
 pub(crate) fn never_ended(reason: String) -> Measured {
-    own(TERMINATES, reason)
+    own(ExpectationKind::Termination, reason)
 }
 
-fn own(what: &str, measured: String) -> Measured {
-    Measured { what: what.to_owned(), measured, held: false, over_seeds: false }
+fn own(kind: ExpectationKind<'_>, measured: String) -> Measured {
+    Measured { what: kind.to_string(), measured, held: false, over_seeds: false }
 }

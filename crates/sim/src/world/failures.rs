@@ -2,9 +2,10 @@
 //!
 //! The checkers do this for protocol invariants. This module does it for what ends a run.
 
-use crate::plan::{Expect, Plan};
+use crate::plan::{Expect, Plan, Quantifier};
 use crate::replica::System;
-use crate::verdict::{Measured, NEVER, SETTLES, VIOLATES};
+use crate::verdict::Measured;
+use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 use crate::world::World;
 use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
@@ -50,9 +51,9 @@ impl<S: System> World<S> {
             self.causes_of_stall(exemptions).into_iter().map(&mut is_new).fold(false, BitOr::bitor)
         });
         let mut expected = self.measure(has_ended);
-        expected.retain(|one| one.what != SETTLES || stalled.is_some());
+        expected.retain(|one| one.kind() != ExpectationKind::Recovery || stalled.is_some());
         for one in expected.iter_mut().filter(|one| !one.over_seeds) {
-            if let Some(property) = one.what.strip_prefix(VIOLATES) {
+            if let ExpectationKind::Violation(property) = one.kind() {
                 if property
                     .parse()
                     .is_ok_and(|property| exemptions.waives(property) && !S::waives().contains(&property))
@@ -61,7 +62,8 @@ impl<S: System> World<S> {
                 }
             } else if !one.held {
                 // A run that was cut short had no chance to meet its expectations, but `never` still applies.
-                one.held = match is_cut_short && !one.what.starts_with(NEVER) {
+                let is_never = matches!(one.kind(), ExpectationKind::Condition(Quantifier::Never, _));
+                one.held = match is_cut_short && !is_never {
                     true => violation.is_none() && stalled.is_none(),
                     false => !is_new(self.scenario_cause(&format!("unmet `{}`", one.what))),
                 };

@@ -4,8 +4,8 @@
 
 use crate::replica::System;
 use crate::verdict::Measured;
+use crate::verdict::kind::ExpectationKind;
 use crate::world::World;
-use crate::world::expectations::JUDGE_DECIDES;
 use whitewater_check::history::{History, Recorded};
 use whitewater_check::judge::Judgement;
 use whitewater_check::property::Property;
@@ -51,7 +51,7 @@ fn weigh(judgement: Judgement, history: &History) -> Result<Measured, Vec<Eviden
             return Err(evidence);
         }
     };
-    Ok(Measured { what: JUDGE_DECIDES.to_owned(), measured, held, over_seeds: false })
+    Ok(Measured { what: ExpectationKind::SearchFinishes.to_string(), measured, held, over_seeds: false })
 }
 
 /// What a client asked for, and the answer if there was one.

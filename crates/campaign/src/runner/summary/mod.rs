@@ -17,9 +17,10 @@ use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::chance::mix;
 use whitewater_sim::expectations::bounded;
+use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::measure::{Histogram, Measure};
 use whitewater_sim::plan::{Bound, Expect, Plan};
-use whitewater_sim::verdict::{Measured, Outcome, PROBE_OMITTED, Verdict};
+use whitewater_sim::verdict::{Measured, Outcome, Verdict};
 
 /// The result of a scenario over all its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -316,8 +317,17 @@ impl Summary {
     /// The number of runs in which a liveness probe was needed but could not run.
     #[must_use]
     pub fn omitted_probes(&self) -> u64 {
-        let omitted = self.expectations.iter().filter(|((_, what), _)| what == PROBE_OMITTED);
+        let omitted = self
+            .expectations
+            .iter()
+            .filter(|((_, what), _)| ExpectationKind::of(what) == ExpectationKind::ProbeOmitted);
         omitted.map(|(_, counts)| counts.met).sum()
+    }
+
+    /// The number of runs that did not meet the expectation of this kind.
+    pub(crate) fn unmet_runs(&self, kind: ExpectationKind<'_>) -> u64 {
+        let unmet = self.missed_by.iter().find(|(key, _)| ExpectationKind::of(key) == kind);
+        unmet.map_or(0, |(_, found)| found.runs)
     }
 
     /// Returns true if all requested runs are done, and there was at least one.

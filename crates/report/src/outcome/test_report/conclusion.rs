@@ -11,9 +11,9 @@ use crate::text::format::{counted, grouped};
 use crate::text::styled::{Page, Style};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{Standing, Summary};
-use whitewater_sim::expectations::JUDGE_DECIDES;
 use whitewater_sim::plan::CrashLeaves;
 use whitewater_sim::verdict::SILENT_LEADER;
 
@@ -120,8 +120,7 @@ impl TestReport {
     }
 
     fn run_counts(&self) -> RunCounts {
-        let undecided =
-            self.total(|summary| summary.missed_by.get(JUDGE_DECIDES).map_or(0, |found| found.runs));
+        let undecided = self.total(undecided_runs);
         let hung = self.record.hung.len() as u64;
         let not_passed = self.total(|summary| summary.violated.saturating_add(summary.unmet));
         RunCounts {

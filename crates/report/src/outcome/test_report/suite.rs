@@ -14,7 +14,9 @@ use whitewater_campaign::summary::Summary;
 use whitewater_check::exercised::Check;
 use whitewater_check::markers::Marker;
 use whitewater_sim::administered::Orders;
+use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::measure::{Histogram, Measure};
+use whitewater_sim::plan::Quantifier;
 
 /// The scenario whose clients only read.
 const READS: &str = "suite/reads";
@@ -209,7 +211,9 @@ impl TestReport {
         }
         for (subject, summary) in self.ran() {
             let unmet = summary.expectations.iter().filter(|(_, counts)| counts.met == 0);
-            let unmet = unmet.map(|((_, what), _)| what).filter(|what| what.starts_with("sometimes"));
+            let unmet = unmet.map(|((_, what), _)| what).filter(|what| {
+                matches!(ExpectationKind::of(what), ExpectationKind::Condition(Quantifier::Sometimes, _))
+            });
             goals.extend(unmet.map(|what| format!("`{what}` in {}", subject.name)));
         }
         goals

@@ -1,0 +1,10 @@
+//! Items that only the other crates of the workspace use. They are not part of the stable API.
+
+use crate::runner::summary::Summary;
+use whitewater_sim::internal::ExpectationKind;
+
+/// The number of runs in which the linearizability search did not finish.
+#[must_use]
+pub fn undecided_runs(summary: &Summary) -> u64 {
+    summary.unmet_runs(ExpectationKind::SearchFinishes)
+}
