@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "whatever goes wrong here fails a test")]
 
+mod encodings;
 mod imports;
 mod pages;
 #[cfg(unix)]
