@@ -23,6 +23,8 @@ mod encoding;
 pub mod export;
 mod histories;
 pub mod html;
+#[doc(hidden)]
+pub mod internal;
 mod outcome;
 mod paper;
 mod sections;
@@ -52,8 +54,6 @@ pub use crate::outcome::test_report as result;
 pub use crate::paper::figure;
 pub use crate::paper::plot;
 pub use crate::sections::admin_requests as administered;
-#[doc(hidden)]
-pub use crate::sections::checks;
 pub use crate::sections::exemptions;
 pub use crate::sections::explanation as why;
 pub use crate::sections::failure;

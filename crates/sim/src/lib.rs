@@ -32,8 +32,7 @@ pub mod explore;
 pub mod interleave;
 #[doc(hidden)]
 pub mod internal;
-#[doc(hidden)]
-pub mod memory;
+mod memory;
 mod net;
 mod node;
 mod queue;

@@ -269,7 +269,3 @@ pub const SETTLES_IF_IT_CAN: &str = "settles as far as Raft promises it";
 
 /// The key of a probe that could not run. It counts as met, and the measured text says what was unfinished.
 pub const PROBE_OMITTED: &str = "probe omitted";
-
-/// The only reason for an omitted stage that comes from the system's own behaviour, not from the scenario.
-#[doc(hidden)]
-pub const SILENT_LEADER: &str = "the idle leader fell silent before every node had caught up";

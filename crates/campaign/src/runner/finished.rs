@@ -7,7 +7,7 @@ use whitewater_check::exemptions::Cause;
 use whitewater_check::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
-use whitewater_sim::memory;
+use whitewater_sim::internal::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::scenario::Scenario;

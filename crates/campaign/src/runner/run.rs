@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 use whitewater_check::types::{At, NodeId};
-use whitewater_sim::memory;
+use whitewater_sim::internal::memory;
 use whitewater_sim::run::{Pulse, Settings};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::{Outcome, Verdict};

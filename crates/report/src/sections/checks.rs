@@ -80,7 +80,6 @@ pub(crate) fn not_run(check: Check) -> String {
 }
 
 /// One sentence for each check that applies to every Raft, and that these runs gave no input.
-#[doc(hidden)]
 #[must_use]
 pub fn basic_gaps(exercised: Exercised) -> Vec<String> {
     BASIC.into_iter().filter(|check| !exercised.contains(*check)).map(not_run).collect()

@@ -1,7 +1,7 @@
 //! The parts of a report about one scenario.
 
 pub mod admin_requests;
-pub mod checks;
+pub(crate) mod checks;
 pub mod exemptions;
 pub mod explanation;
 pub mod failure;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
 use whitewater_check::exercised::Exercised;
 use whitewater_check::property::Property;
-use whitewater_report::checks::basic_gaps;
+use whitewater_report::internal::basic_gaps;
 use whitewater_report::words::grouped;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;

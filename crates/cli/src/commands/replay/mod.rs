@@ -27,7 +27,7 @@ use whitewater_report::line::Columns;
 use whitewater_report::replayed::Replayed as Report;
 use whitewater_report::result::{Status, TestReport};
 use whitewater_report::subject::Subject;
-use whitewater_sim::memory;
+use whitewater_sim::internal::memory;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::Listed;
 

@@ -11,6 +11,7 @@ use whitewater_campaign::summary::Summary;
 use whitewater_report::administered::administered;
 use whitewater_report::entry::{Talk, result_with_logs};
 use whitewater_report::failure::{Shown, all_blocks_with_logs};
+use whitewater_report::internal::TestReportExt;
 use whitewater_report::json::{Document, End, end_line, scenario_line};
 use whitewater_report::junit;
 use whitewater_report::line::Columns;

@@ -20,6 +20,7 @@ use crate::suite::{self, ENTRIES, Entry, Probe};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::fuzz::How;
 use whitewater_campaign::shard::Shard;
+use whitewater_report::internal::SuiteExt;
 use whitewater_report::result::{Suite, TestReport};
 use whitewater_report::subject::{announcement, quoted};
 use whitewater_report::words::counted;

@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{Standing, Summary};
+use whitewater_sim::internal::SILENT_LEADER;
 use whitewater_sim::plan::CrashLeaves;
-use whitewater_sim::verdict::SILENT_LEADER;
 
 /// The conclusion of a command. In JSON it is the field `result`.
 #[derive(Debug, Serialize)]
@@ -204,18 +204,6 @@ impl TestReport {
         notes
     }
 
-    /// One line for each reason why runs omitted a liveness stage or probe, except the one that has a note.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn omitted_probe_lines(&self) -> Page {
-        let mut page = Page::new();
-        let reasons = self.causes.omitted_probes.keys().filter(|reason| *reason != SILENT_LEADER);
-        reasons
-            .filter_map(|reason| self.omitted_for(reason))
-            .for_each(|line| _ = page.plain(line).end_line());
-        page
-    }
-
     fn omitted_for(&self, reason: &str) -> Option<String> {
         let count = self.causes.omitted_probes.get(reason)?;
         let example = self.example_of(count)?;
@@ -280,5 +268,23 @@ impl RunCounts {
             text.extend(unless_zero(count, |count| format!(", {} {what}", grouped(count))));
         }
         text
+    }
+}
+
+/// The methods of a [`TestReport`] that only the command uses.
+pub trait TestReportExt {
+    /// One line for each reason why runs omitted a liveness stage or probe, except the one that has a note.
+    #[must_use]
+    fn omitted_probe_lines(&self) -> Page;
+}
+
+impl TestReportExt for TestReport {
+    fn omitted_probe_lines(&self) -> Page {
+        let mut page = Page::new();
+        let reasons = self.causes.omitted_probes.keys().filter(|reason| *reason != SILENT_LEADER);
+        reasons
+            .filter_map(|reason| self.omitted_for(reason))
+            .for_each(|line| _ = page.plain(line).end_line());
+        page
     }
 }

@@ -2,13 +2,13 @@
 //!
 //! The exit code and every output format take the result from [`TestReport`], so they cannot disagree.
 
-mod conclusion;
+pub(crate) mod conclusion;
 mod exemptions;
 mod frequency;
 mod observed;
 mod problems;
 mod regressions;
-mod suite;
+pub(crate) mod suite;
 mod text;
 
 pub use crate::outcome::status::Status;

@@ -56,13 +56,6 @@ impl Suite {
         self.filtered
     }
 
-    /// Records that `--only` left out this many scenarios.
-    #[doc(hidden)]
-    pub fn filter(&mut self, scenarios: u64) {
-        self.filtered = true;
-        self.omit(counted(scenarios, "other scenario"), "run without --only");
-    }
-
     /// Records something that is not tested, and how to get it tested.
     pub fn omit(&mut self, what: impl Into<String>, remedy: impl Into<String>) {
         self.not_tested.push(Gap { what: what.into(), remedy: remedy.into() });
@@ -93,6 +86,19 @@ impl Suite {
             }
         }
         ranges
+    }
+}
+
+/// The methods of a [`Suite`] that only the command uses.
+pub trait SuiteExt {
+    /// Records that `--only` left out this many scenarios.
+    fn filter(&mut self, scenarios: u64);
+}
+
+impl SuiteExt for Suite {
+    fn filter(&mut self, scenarios: u64) {
+        self.filtered = true;
+        self.omit(counted(scenarios, "other scenario"), "run without --only");
     }
 }
 

@@ -1,6 +1,7 @@
 //! The text output of a campaign.
 
 use crate::outcome::record::Record;
+use crate::outcome::test_report::conclusion::TestReportExt;
 use crate::outcome::test_report::{Regressions, TestReport};
 use crate::sections::admin_requests::administered;
 use crate::sections::failure::Shown;

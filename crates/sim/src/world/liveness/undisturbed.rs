@@ -9,7 +9,6 @@ use crate::clients::Request;
 use crate::queue::event::Scheduled;
 use crate::replica::System;
 use crate::text::nodes_of;
-use crate::verdict::SILENT_LEADER;
 use crate::world::World;
 use crate::world::liveness::exchanges::Topic;
 use crate::world::liveness::settle::Settle;
@@ -44,6 +43,9 @@ const MAX_GROWTH: u64 = 10_000;
 const MAX_EVENTS: u64 = 200_000;
 
 const TOO_BUSY: &str = "the cluster was too overloaded to become idle";
+
+/// The only reason for an omitted stage that comes from the system's own behaviour, not from the scenario.
+pub const SILENT_LEADER: &str = "the idle leader fell silent before every node had caught up";
 
 /// What is remembered between the polls of a stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use crate::runner::fuzz::thread::{Thread, is_repeated};
 use crate::runner::worker::locked;
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
-use whitewater_sim::memory;
+use whitewater_sim::internal::memory;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Keep;
