@@ -56,7 +56,7 @@
 //!   `catch_up.rs` postpones compaction until its receiver has caught up.
 //! - **§6, membership changes.** `reconfigure.rs`: by joint consensus, or one voter at a time
 //!   (thesis §4.1), with learners (thesis §4.2.1). [`Members`] is a configuration;
-//!   `rules/members.rs` has the decisions.
+//!   `rules/membership.rs` has the decisions.
 //! - **§8, clients.** [`Refused::NotLeader`] redirects a client. A leader's first entry is a no-op.
 //!   [`reply`](effects::Effects::reply) says that a command is done. Sessions belong to the state machine.
 //! - **thesis §10.2.1, writing in parallel.** A leader sends entries while its disk still writes them.

@@ -4,13 +4,21 @@
 //! plant a mistake, replace one function of the table; the node needs no change. For this reason, a [`View`] shows more
 //! than the paper's rules need. A rule returns a decision and changes nothing.
 
-mod extensions;
-mod features;
-mod members;
+mod check_quorum;
+mod feature_rules;
+mod membership;
+mod pre_vote;
+mod reads;
+mod snapshots;
+mod transfer;
 
-pub use extensions::*;
-pub use features::FeatureRules;
-pub use members::*;
+pub use check_quorum::*;
+pub use feature_rules::FeatureRules;
+pub use membership::*;
+pub use pre_vote::*;
+pub use reads::*;
+pub use snapshots::*;
+pub use transfer::*;
 
 use core::{fmt, ptr};
 
@@ -43,13 +51,6 @@ pub struct Splice {
     /// The number of entries at the start of the message that the log already has.
     pub skip: usize,
     /// Whether the entries after the new ones stay. Figure 2 deletes them.
-    pub keep_tail: bool,
-}
-
-/// How a snapshot from a leader changes the log (§7).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Install {
-    /// Whether the entries after the snapshot stay.
     pub keep_tail: bool,
 }
 
@@ -311,37 +312,6 @@ pub fn splice<C>(view: &View<'_, C>) -> Option<Splice> {
     let terms = entries.iter().map(|entry| entry.term);
     let skip = (prev_log_index + 1..).zip(terms).position(|entry| !known(entry))?;
     Some(Splice { from: prev_log_index + 1 + skip as Index, skip, keep_tail: false })
-}
-
-/// Figure 13, InstallSnapshot: a follower needs a snapshot only if it covers more than the follower's committed
-/// entries. If the log has the snapshot's last entry, the entries after it stay, because they may have been
-/// acknowledged; the leader replaces them if they differ from its own. Otherwise, the whole log is deleted.
-#[must_use]
-pub fn install<C>(view: &View<'_, C>) -> Option<Install> {
-    let Body::InstallSnapshot(snapshot) = view.message.body else { return None };
-    let news = snapshot.last_index > view.state.commit_index;
-    news.then(|| Install {
-        keep_tail: view.state.log.term_at(snapshot.last_index) == Some(snapshot.last_term),
-    })
-}
-
-/// Figure 13: pieces of different snapshots do not fit together.
-#[must_use]
-pub fn arrived<C>(view: &View<'_, C>, begun: Option<&Partial>) -> u32 {
-    let Body::InstallSnapshot(snapshot) = view.message.body else { return 0 };
-    begun.filter(|begun| begun.snapshot == snapshot).map_or(0, |begun| begun.arrived)
-}
-
-/// Figure 13: the follower knows what it has. If that is less than before, it has restarted.
-#[must_use]
-pub fn resume_at(_believed: u32, arrived: u32) -> u32 {
-    arrived
-}
-
-/// §7: a snapshot holds the state after all applied entries, so it covers exactly these.
-#[must_use]
-pub fn snapshot_up_to<C>(state: &State<C>) -> Index {
-    state.last_applied
 }
 
 /// Figure 2, AppendEntries: a follower uses the leader's commit index only up to the last entry that this request has

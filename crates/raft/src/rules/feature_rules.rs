@@ -2,10 +2,13 @@
 
 use core::fmt;
 
+use super::membership::change_is_complete;
+use super::pre_vote::awaits_pre_votes;
+use super::reads::{counts_for_reads, round_start};
 use crate::features::Time;
 use crate::members::{Members, NodeSet};
 use crate::state::State;
-use crate::types::{NodeId, Role};
+use crate::types::NodeId;
 
 /// Further decisions about reads, pre-votes, snapshots and membership. Copy [`FeatureRules::THESIS`], replace
 /// a field, and pass the result to [`Node::set_feature_rules`](crate::node::Node::set_feature_rules).
@@ -43,24 +46,4 @@ impl<C> fmt::Debug for FeatureRules<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FeatureRules").finish_non_exhaustive()
     }
-}
-
-/// thesis §6.4: a read quorum must intersect every election quorum, so only voters count.
-fn counts_for_reads(_members: &Members, voters: NodeSet, node: NodeId) -> bool {
-    voters.contains(node)
-}
-
-/// thesis §6.4.1: a reply may answer any copy of the heartbeat, so the lease starts with the first.
-fn round_start(first_sent: Time, _resent: Time) -> Time {
-    first_sent
-}
-
-/// thesis §9.6: hearing a leader ends the pre-vote, because the leader's lease may now depend on this node.
-fn awaits_pre_votes<C>(state: &State<C>) -> bool {
-    state.role == Role::Follower && state.leader.is_none()
-}
-
-/// thesis §4.1: until the final configuration is committed, a new leader may overwrite it.
-fn change_is_complete<C>(state: &State<C>) -> bool {
-    state.members_since <= state.commit_index && !state.members.is_joint()
 }

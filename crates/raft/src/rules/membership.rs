@@ -58,3 +58,8 @@ pub fn in_force<C>(_state: &State<C>, known: &[Placed]) -> Placed {
 pub fn may_stand<C>(state: &State<C>, since_commit: &[Placed]) -> bool {
     since_commit.iter().any(|placed| placed.members.votes(state.id))
 }
+
+/// thesis §4.1: until the final configuration is committed, a new leader may overwrite it.
+pub(super) fn change_is_complete<C>(state: &State<C>) -> bool {
+    state.members_since <= state.commit_index && !state.members.is_joint()
+}

@@ -1,0 +1,45 @@
+//! The rules for taking, sending and installing snapshots (§7, figure 13).
+
+use super::View;
+use crate::message::Body;
+use crate::progress::Partial;
+use crate::state::State;
+use crate::types::Index;
+
+/// How a snapshot from a leader changes the log (§7).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Install {
+    /// Whether the entries after the snapshot stay.
+    pub keep_tail: bool,
+}
+
+/// Figure 13, InstallSnapshot: a follower needs a snapshot only if it covers more than the follower's committed
+/// entries. If the log has the snapshot's last entry, the entries after it stay, because they may have been
+/// acknowledged; the leader replaces them if they differ from its own. Otherwise, the whole log is deleted.
+#[must_use]
+pub fn install<C>(view: &View<'_, C>) -> Option<Install> {
+    let Body::InstallSnapshot(snapshot) = view.message.body else { return None };
+    let news = snapshot.last_index > view.state.commit_index;
+    news.then(|| Install {
+        keep_tail: view.state.log.term_at(snapshot.last_index) == Some(snapshot.last_term),
+    })
+}
+
+/// Figure 13: pieces of different snapshots do not fit together.
+#[must_use]
+pub fn arrived<C>(view: &View<'_, C>, begun: Option<&Partial>) -> u32 {
+    let Body::InstallSnapshot(snapshot) = view.message.body else { return 0 };
+    begun.filter(|begun| begun.snapshot == snapshot).map_or(0, |begun| begun.arrived)
+}
+
+/// Figure 13: the follower knows what it has. If that is less than before, it has restarted.
+#[must_use]
+pub fn resume_at(_believed: u32, arrived: u32) -> u32 {
+    arrived
+}
+
+/// §7: a snapshot holds the state after all applied entries, so it covers exactly these.
+#[must_use]
+pub fn snapshot_up_to<C>(state: &State<C>) -> Index {
+    state.last_applied
+}
