@@ -1,4 +1,4 @@
-//! The checkers: one file for each property.
+//! The checkers: one file for each property, and one folder for each feature that has several.
 //!
 //! Each checker has its own data, takes the changes of a step, and reports violations. A checker does not use the data
 //! of another one; shared data is passed to it.
@@ -9,19 +9,18 @@ pub(crate) mod committed_by_the_rule;
 pub(crate) mod elected_by_a_quorum;
 pub(crate) mod election_safety;
 pub(crate) mod exactly_once;
-pub(crate) mod extensions;
-pub(crate) mod fresh_reads;
 pub(crate) mod leader_append_only;
 pub(crate) mod leader_completeness;
 pub(crate) mod linearizability;
 pub(crate) mod log_matching;
-pub(crate) mod member_changes;
+pub(crate) mod membership;
 pub(crate) mod monotonicity;
 pub(crate) mod one_vote_a_term;
 pub(crate) mod persist_before_send;
-pub(crate) mod pre_vote_by_the_rule;
-pub(crate) mod pre_vote_changes_nothing;
+pub(crate) mod pre_vote;
+pub(crate) mod reads;
+pub(crate) mod snapshots;
 pub(crate) mod state_machine_safety;
 pub(crate) mod stays_with_leader;
 pub(crate) mod terms_go_up;
-pub(crate) mod transfer_by_the_rule;
+pub(crate) mod transfer;

@@ -7,14 +7,18 @@
 //! The *life* of a node lasts from a start of its process to the next crash.
 
 mod audit;
+mod claims;
 mod effects;
-mod extensions;
-mod features;
+mod elections;
+mod membership;
+mod pre_vote;
+mod reads;
 mod results;
 mod snapshots;
+mod transfer;
 mod world;
 
-pub use crate::checkers::extensions::completed_transfers::TransferClaim;
+pub use crate::checkers::transfer::completed_transfers::TransferClaim;
 pub use crate::types::State;
 
 use crate::checkers::acknowledged::Acknowledged;
@@ -23,20 +27,20 @@ use crate::checkers::committed_by_the_rule;
 use crate::checkers::elected_by_a_quorum::ElectedByAQuorum;
 use crate::checkers::election_safety::ElectionSafety;
 use crate::checkers::exactly_once;
-use crate::checkers::fresh_reads::FreshReads;
 use crate::checkers::leader_append_only;
 use crate::checkers::leader_completeness::LeaderCompleteness;
 use crate::checkers::linearizability::{Linearizability, nobody_asked};
 use crate::checkers::log_matching::LogMatching;
-use crate::checkers::member_changes::MemberChanges;
+use crate::checkers::membership::member_changes::MemberChanges;
 use crate::checkers::monotonicity::Monotonicity;
 use crate::checkers::one_vote_a_term::OneVoteATerm;
 use crate::checkers::persist_before_send::PersistBeforeSend;
+use crate::checkers::reads::fresh_reads::FreshReads;
 use crate::checkers::state_machine_safety::{Applied, StateMachineSafety};
 use crate::checkers::terms_go_up::TermsGoUp;
+use crate::checks::claims::Extensions;
 use crate::checks::effects::CommitEffects;
-use crate::checks::extensions::Extensions;
-use crate::checks::features::Features;
+use crate::checks::elections::Features;
 use crate::coverage::Coverage;
 use crate::exercised::Check;
 use crate::finding::Findings;

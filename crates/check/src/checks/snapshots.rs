@@ -5,6 +5,7 @@
 //! snapshot counts as a node with that log. If no node ever held such a log, the audit reports the snapshot. State
 //! Machine Safety judges the state in the snapshot.
 
+use crate::checkers::snapshots::Chunk;
 use crate::checks::Checks;
 use crate::exercised::Check;
 use crate::finding::statement::{Evidence, Statement};
@@ -14,6 +15,7 @@ use crate::state::logs::Change;
 use crate::state::prefix_ids::Prefixes;
 use crate::types::State;
 use crate::types::{At, Entry, Index, NodeId, Term};
+use std::hash::Hasher;
 
 impl Checks {
     /// The node's disk now holds a snapshot that covers the log up to this index, and the entry at this index had this
@@ -62,6 +64,18 @@ impl Checks {
     pub fn restored(&mut self, at: At, index: Index, state: State) {
         self.state_machine_safety.restored(at, index, state, &mut self.findings);
         self.extensions.assemblies[at.node.slot()].restored(at, index, &mut self.findings);
+    }
+
+    /// The node stores chunk `number` of `count` of the snapshot up to `index`. Chunk 1 starts a new file.
+    pub fn stored_chunk(&mut self, at: At, index: Index, number: u32, count: u32) {
+        self.findings.exercise(Check::SnapshotChunks);
+        self.extensions.assemblies[at.node.slot()].store(Chunk { at, index, number, count });
+        self.extensions.follows_messages = true;
+    }
+
+    /// Hashes the chunks that the node has stored, which are part of its state in an exhaustive search.
+    pub fn hash_chunks(&self, node: NodeId, hasher: &mut impl Hasher) {
+        self.extensions.assemblies[node.slot()].fingerprint(hasher);
     }
 
     /// The entry at an index of a node's log in memory, as of the last observation. Entries that a snapshot replaced

@@ -4,12 +4,9 @@
 use crate::checks::Checks;
 use crate::exemptions::Exemptions;
 use crate::finding::Finding;
-use crate::finding::statement::{Changed, Evidence};
+use crate::finding::statement::Evidence;
 use crate::membership::{Membership, QuorumSizes};
-use crate::observe::{Observation, Observe};
 use crate::property::Property;
-use crate::state::commits::{Commit, News};
-use crate::state::observations::Seen;
 use crate::types::{At, Nanos, NodeId};
 
 impl Checks {
@@ -51,30 +48,6 @@ impl Checks {
         self.quorums.of(node)
     }
 
-    /// Takes note of the configuration that the node uses, and judges how it has changed.
-    #[inline(never)]
-    pub(super) fn follow_members(&mut self, seen: &Seen, replica: &(impl Observe + ?Sized)) {
-        let Some(now) = replica.membership() else { return };
-        let node = seen.at.node;
-        // A last index beyond belief is not followed.
-        let last_index = seen.now.last_index.min(self.followed(node));
-        let seen = &Seen { now: Observation { last_index, ..seen.now }, ..*seen };
-        let before = self.quorums.observed(node, now);
-        if now != before {
-            let votes = |members: Membership| members.voters | members.outgoing;
-            let stay = votes(before) & votes(now) | before.learners & now.learners;
-            self.monotonicity.forget(node, !stay);
-        }
-        if let Some(Commit { index, news: News::New(entries), .. }) = seen.commit {
-            let members = |index| Some((index, Membership::of(self.entry_in_memory(node, index)?.command?)?));
-            let settled = (index - entries + 1..=index).rev().find_map(members);
-            settled.into_iter().for_each(|(index, settled)| self.quorums.settle(index, settled));
-        }
-        let patience = self.features.stays_with_leader.patience(node);
-        let Self { member_changes, quorums, findings, .. } = self;
-        member_changes.stepped(seen, (before, now), patience, replica, quorums, findings);
-    }
-
     /// Adds a finding of the world: a panic, or a settle phase that did not succeed.
     pub fn report(&mut self, finding: Finding) {
         self.findings.add(finding);
@@ -114,19 +87,5 @@ impl Checks {
     /// so after a restart, too, because a lease may depend on it (§6.4.1).
     pub fn stays_with_leaders(&mut self, node: NodeId, remembers: bool) {
         self.features.stays_with_leader.promises(node, remembers);
-    }
-
-    /// Returns true if the unfinished step of the node may handle a request for a pre-vote. Then the world must report
-    /// with [`Checks::changed_in_pre_vote`] what only the world can see.
-    #[must_use]
-    #[inline]
-    pub fn handles_pre_vote(&self, node: NodeId) -> bool {
-        self.features.concern(node)
-    }
-
-    /// In a step that handles a request for a pre-vote, the node wrote another term or vote, or started its election
-    /// timer anew.
-    pub fn changed_in_pre_vote(&mut self, node: NodeId, changed: Changed) {
-        self.features.pre_vote.did(node, changed);
     }
 }

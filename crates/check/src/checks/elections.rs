@@ -1,14 +1,17 @@
 //! The checkers of what production systems add to the paper's algorithm. What one of them sees, another one needs: a
 //! pre-vote is right or wrong depending on whom the voter hears, and a node that is told to take over may ask for votes.
 
-use crate::checkers::pre_vote_by_the_rule::PreVoteByTheRule;
-use crate::checkers::pre_vote_changes_nothing::PreVoteChangesNothing;
+use crate::checkers::membership::configuration_use::Lineage;
+use crate::checkers::pre_vote::pre_vote_by_the_rule::PreVoteByTheRule;
+use crate::checkers::pre_vote::pre_vote_changes_nothing::PreVoteChangesNothing;
 use crate::checkers::stays_with_leader::StaysWithLeader;
-use crate::checkers::transfer_by_the_rule::TransferByTheRule;
+use crate::checkers::transfer::transfer_by_the_rule::TransferByTheRule;
+use crate::checks::Checks;
 use crate::finding::Findings;
-use crate::observe::{MessageInfo, Observation, Observe};
+use crate::observe::{MessageInfo, Observation, Observe, Role};
 use crate::state::logs::Log;
-use crate::types::{At, NodeId};
+use crate::state::observations::Seen;
+use crate::types::{At, Entry, NodeId, Term};
 
 /// The checkers, and the steps that concern them.
 #[derive(Clone, Debug, Default)]
@@ -99,5 +102,42 @@ impl Features {
         self.pre_vote_by_the_rule.crashed(at);
         self.stays_with_leader.crashed(at.node);
         self.transfer_by_the_rule.crashed(at.node);
+    }
+}
+
+impl Checks {
+    /// The node's role or term has changed.
+    #[inline(never)]
+    pub(super) fn follow_election(&mut self, seen: &Seen) {
+        let Self { extensions, quorums, findings, .. } = self;
+        let at = seen.at;
+        if seen.elected() {
+            extensions.reads.elected(at);
+            extensions.transfers.leads(at.node, seen.now.term);
+        }
+        // The first observation after a start shows a recovered term, not a new one.
+        if seen.now.term <= seen.before.term || self.nodes.up & at.node.bit() == 0 {
+            return;
+        }
+        let leader = self.features.stays_with_leader.follows(at, seen.before.term, seen.before.role);
+        extensions.pre_votes.entered_term(seen, findings.triage.handled(at), leader, quorums, findings);
+        if quorums.change && seen.now.role == Role::Candidate {
+            let log = &self.logs[at.node.slot()].memory;
+            let lineage = Lineage { all: &extensions.configurations, log, initial: quorums.founders };
+            lineage.started_election(seen, quorums.of(at.node), findings);
+        }
+    }
+
+    /// The node's disk now holds `term` without a vote, and `appended` from the same write.
+    #[cold]
+    pub(super) fn persisted_no_vote(&mut self, at: At, term: Term, appended: &[Entry]) {
+        let Some(candidate) = self.persist_before_send.durable_vote(at.node, term) else { return };
+        let last_index = self.logs[at.node.slot()].memory.last_index();
+        let last = || (last_index > 0).then(|| self.entry_in_memory(at.node, last_index)).flatten();
+        // With an entry of the term, the up-to-date check rejects all of the term's other candidates.
+        if appended.last().copied().or_else(last).is_none_or(|entry| entry.term < term) {
+            let leader = self.election_safety.leader_of(term);
+            self.one_vote_a_term.withdrew(at, term, candidate, leader, &mut self.findings);
+        }
     }
 }

@@ -6,7 +6,7 @@
 //! - A node that votes in none of these starts no election (thesis §4.2.2).
 //! - A snapshot stores the configuration as of its last index (§7).
 
-use crate::checkers::extensions::configurations::{Configurations, Placed};
+use crate::checkers::membership::configurations::{Configurations, Placed};
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::membership::{Membership, QuorumSizes};

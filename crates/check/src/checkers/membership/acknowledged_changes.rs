@@ -1,7 +1,7 @@
 //! An acknowledged membership change is committed, and stays durable on a quorum (thesis §4.1).
 
 use crate::checkers::commit_durability::holders;
-use crate::checkers::extensions::configuration_use::Lineage;
+use crate::checkers::membership::configuration_use::Lineage;
 use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};

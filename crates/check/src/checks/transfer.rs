@@ -1,0 +1,20 @@
+//! Leadership transfer (thesis §3.10): the request, and the outcome that the node reports.
+
+use crate::checkers::transfer::completed_transfers::TransferClaim;
+use crate::checks::Checks;
+use crate::checks::claims::Claim;
+use crate::types::{At, NodeId};
+
+impl Checks {
+    /// The node is asked to transfer leadership.
+    pub fn transfer_requested(&mut self, at: At, to: NodeId) {
+        self.extensions.transfers.requested(at.node, to, self.nodes.last[at.node.slot()].look.term);
+        self.extensions.pre_votes.mark_target(to);
+        self.extensions.follows_messages = true;
+    }
+
+    /// The node reports the outcome of a leadership transfer.
+    pub fn transfer_ended(&mut self, at: At, to: NodeId, claim: TransferClaim) {
+        self.claim(at, Claim::Transfer(to, claim));
+    }
+}
