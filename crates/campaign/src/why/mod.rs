@@ -15,7 +15,10 @@
 //! | a node handled an AppendEntries | `received` |
 //! | a node applied an entry, a client was answered | `applied`, `clients`, `reads` |
 //! | a node sent what it had not persisted | `persistence` |
-//! | a configuration, transfer, pre-vote or lease mattered | `features` |
+//! | a node used a configuration | `membership` |
+//! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
+//! | a matchIndex without an ack, a replaced disk | `replication_state` |
+//! | a finding that names the misbehaving step | `findings` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress, or misses an expectation | `liveness` |
@@ -32,22 +35,26 @@ mod durability;
 mod elections;
 mod entry_origin;
 mod faults;
-mod features;
+mod findings;
 mod format;
 mod invariants;
 mod liveness;
 mod lost;
+mod membership;
 mod network;
 mod persistence;
+mod pre_vote;
 mod quorums;
 mod reads;
 mod received;
+mod replication_state;
 mod reported;
 mod roots;
 mod selection;
 mod slice;
 mod snapshots;
 mod terms;
+mod transfer;
 
 #[doc(hidden)]
 pub use crate::why::liveness::expectations::judge_alone;

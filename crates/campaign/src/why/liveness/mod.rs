@@ -5,6 +5,8 @@
 //! | a cluster that does not recover | `stalled` |
 //! | no leader is elected | `unelected`, `removed` |
 //! | a follower keeps rejecting entries | `rejections` |
+//! | a change, transfer or read that does not complete | `stuck_requests` |
+//! | a follower that does not catch up, an election that does not end | `stuck_exchanges` |
 //! | a node that is slow rather than wrong | `backlog` |
 //! | what the recovery check did | `settle` |
 //! | an unmet expectation | `expectations` |
@@ -15,4 +17,6 @@ mod rejections;
 mod removed;
 mod settle;
 mod stalled;
+mod stuck_exchanges;
+mod stuck_requests;
 mod unelected;

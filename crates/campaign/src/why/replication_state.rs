@@ -12,7 +12,7 @@ use whitewater_sim::trace::{DiskState, What};
 impl Slice<'_> {
     /// Returns true, and blames the step, if a leader's final matchIndex is one that the peer has neither
     /// acked nor reached.
-    pub(in crate::why) fn unacked_match(&mut self, leader: NodeId, peer: NodeId) -> bool {
+    pub(super) fn unacked_match(&mut self, leader: NodeId, peer: NodeId) -> bool {
         let film = self.film;
         let Some((moment, index)) = film.last_match(leader, peer) else { return false };
         let Some((place, event)) = film.event(leader, moment) else { return false };
@@ -52,7 +52,7 @@ impl Slice<'_> {
     }
 
     /// Returns true if a node was not a member when its disk was wiped. Adds its removal and its return.
-    pub(in crate::why) fn replaced_disk(&mut self, node: NodeId, wipe: usize) -> bool {
+    pub(super) fn replaced_disk(&mut self, node: NodeId, wipe: usize) -> bool {
         let Some((holder, removed)) = self.removal(node, wipe) else { return false };
         self.proposed(holder, removed, self.film.before(wipe));
         let text = format!("{node}'s disk is replaced with an empty one while it is not a member");
@@ -67,7 +67,7 @@ impl Slice<'_> {
     }
 
     /// A leader is stuck above an index that a peer acked. Blames it if the ack came from a replaced disk.
-    pub(in crate::why) fn ack_from_replaced_disk(
+    pub(super) fn ack_from_replaced_disk(
         &mut self,
         leader: NodeId,
         peer: NodeId,

@@ -56,7 +56,7 @@ impl Slice<'_> {
     }
 
     /// Returns true if another node is blamed for a read, so that the follower only relied on its reply.
-    pub(super) fn blames_read_index(&self, follower: NodeId) -> bool {
+    pub(in crate::why) fn blames_read_index(&self, follower: NodeId) -> bool {
         self.told.iter().any(|it| it.line.broken && it.topic == Topic::Read && it.line.at.node != follower)
     }
 

@@ -5,8 +5,7 @@ use crate::why::format::{commas, message, occasion, shortfall};
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::statement::{Evidence, Statement};
-use whitewater_check::types::{Command, Index, NodeId};
-use whitewater_sim::decoded::TraceEvent;
+use whitewater_check::types::{Command, Index};
 use whitewater_sim::trace::{Record, What};
 
 /// How many chunks are listed before a faulty snapshot is restored.
@@ -18,7 +17,7 @@ type Blame = (&'static str, Topic, String);
 #[expect(clippy::wildcard_enum_match_arm, reason = "each function selects the statements of one feature")]
 impl Slice<'_> {
     /// Returns true if the finding is of this kind, and explains it.
-    pub(in crate::why) fn feature_violation(&mut self, finding: &Finding) -> bool {
+    pub(super) fn feature_violation(&mut self, finding: &Finding) -> bool {
         let Some((place, event)) = self.film.tape().event(finding.at.step) else { return false };
         let evidence = self.film.evidence(finding.property);
         let moment = self.film.end_of(event.step, event.node);
@@ -86,15 +85,6 @@ impl Slice<'_> {
         };
         self.admin_request(place);
         Some(("§6", topic, text))
-    }
-
-    /// Adds the last request for a transfer to this target that the node at this position has received.
-    fn transfer_request(&mut self, to: NodeId, place: usize) {
-        let node = self.record(place).node;
-        let is = |record: &Record| record.node == node && record.event() == TraceEvent::TransferAsked { to };
-        if let Some((asked, _)) = self.records(0, place + 1).rfind(|(_, record)| is(record)) {
-            self.admin_request(asked);
-        }
     }
 
     fn bad_election(&mut self, place: usize, says: Statement, other: &Evidence) -> Option<Blame> {

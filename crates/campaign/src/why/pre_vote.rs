@@ -18,7 +18,7 @@ impl Slice<'_> {
     }
 
     /// Adds the transfer or pre-vote that started an election. A pre-vote matters only if it deposes a leader.
-    pub(in crate::why) fn candidacy(&mut self, node: NodeId, term: Term) {
+    pub(super) fn candidacy(&mut self, node: NodeId, term: Term) {
         let Some(place) = self.election_start(node, term) else { return };
         let event = self.record(place);
         let text = format!("{node} starts an election for term {term}{}", occasion(event));
@@ -30,15 +30,8 @@ impl Slice<'_> {
         }
     }
 
-    /// Adds the sending of a TimeoutNow.
-    pub(super) fn timeout_now(&mut self, weight: u8, sent: usize) {
-        let Record { node, peer, .. } = *self.record(sent);
-        let text = format!("{node} sends TimeoutNow to transfer leadership to {peer}");
-        self.tell_of(weight, sent, "", (Topic::Transfer, text));
-    }
-
     /// The last pre-vote that a node began before a position, and the nodes whose grants have arrived since.
-    pub(in crate::why) fn pre_vote_round(&self, node: NodeId, until: usize) -> Option<(usize, u64)> {
+    pub(super) fn pre_vote_round(&self, node: NodeId, until: usize) -> Option<(usize, u64)> {
         let own = |from| self.records(from, until).filter(move |(_, record)| record.node == node);
         let (began, _) = own(0).rfind(|(_, record)| sends(record, "PreVote"))?;
         let grants = own(began).filter(|(_, record)| receives(record, "PreVoteReply") && is_granted(record));
@@ -48,7 +41,7 @@ impl Slice<'_> {
     /// The step at this position writes `term` without a vote. Returns true, and explains it, if that erases a
     /// vote and the node has started a pre-vote since its last write. The vote in memory is not observed, so
     /// either step may have cleared it, and neither is blamed.
-    pub(in crate::why) fn erased_vote(&mut self, place: usize, term: Term) -> bool {
+    pub(super) fn erased_vote(&mut self, place: usize, term: Term) -> bool {
         let (event, before) = (self.record(place), self.film.before(place));
         let (node, frame) = (event.node, self.film.frame(event.node, before));
         let Some(vote) = frame.stored_vote.filter(|_| frame.stored_term == term) else { return false };
@@ -80,7 +73,7 @@ impl Slice<'_> {
 
     /// A pre-vote ends when the node hears from its leader again. Returns true, and blames the step, if the
     /// event at this position started an election for `term` from such a pre-vote.
-    pub(in crate::why) fn abandoned_pre_vote(&mut self, place: usize, term: Term) -> bool {
+    pub(super) fn abandoned_pre_vote(&mut self, place: usize, term: Term) -> bool {
         let event = self.record(place);
         let node = event.node;
         let round = self.pre_vote_round(node, place).filter(|_| receives(event, "PreVoteReply"));

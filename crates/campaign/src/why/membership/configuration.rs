@@ -115,7 +115,7 @@ impl Slice<'_> {
     }
 
     /// The configuration entries in a node's log, including those that its snapshot covers.
-    pub(super) fn configurations(&self, node: NodeId, moment: Moment) -> Vec<(Index, Membership)> {
+    pub(in crate::why) fn configurations(&self, node: NodeId, moment: Moment) -> Vec<(Index, Membership)> {
         let log = (1..).zip(self.film.reel(node).memory.whole(moment));
         log.filter_map(|(index, entry)| Some((index, Membership::of(entry.command?)?))).collect()
     }
@@ -172,7 +172,7 @@ impl Slice<'_> {
     }
 
     /// Adds the step in which a leader appended the configuration entry that `holder` has at an index.
-    pub(super) fn proposed(&mut self, holder: NodeId, index: Index, until: Moment) {
+    pub(in crate::why) fn proposed(&mut self, holder: NodeId, index: Index, until: Moment) {
         let film = self.film;
         let Some(entry) = film.entry(holder, index, until) else { return };
         let appended = self.all().find_map(|node| {

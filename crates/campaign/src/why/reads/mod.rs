@@ -1,6 +1,10 @@
 //! Explains a read that a node served from its own state (§8, thesis §6.4): whether the node could know that the
 //! state was current, through a quorum or a lease.
 
+mod follower_reads;
+mod leases;
+mod stuck_read;
+
 use crate::recording::tape::arrived;
 use crate::why::format::{kind, message, millis, nodes, occasion, ordinal, shortfall, votes};
 use crate::why::quorums::Quorum;
