@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::reel::Frame;
 use crate::why::format::{entries, entry, list, named, occasion};
+use crate::why::priority::Priority;
 use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::types::{Index, NodeId};
@@ -68,7 +69,7 @@ impl Slice<'_> {
             );
             self.accuse_at(place, "figure 2", text);
         } else if !over && self.applied_other(index, record) {
-            self.tell_of(108, place, "§5.3", (Topic::Apply, format!("{node} applies {what}")));
+            self.tell_of(Priority::APPLY, place, "§5.3", (Topic::Apply, format!("{node} applies {what}")));
         } else if over && film.frame(node, moment).up && film.frame(node, moment).commit_index < index {
             let text = (
                 Topic::Apply,
@@ -79,7 +80,7 @@ impl Slice<'_> {
             );
             self.accuse_at(place, "figure 2", text);
         } else {
-            self.tell_of(108, place, "§5.3", (Topic::Apply, format!("{node} applies {what}")));
+            self.tell_of(Priority::APPLY, place, "§5.3", (Topic::Apply, format!("{node} applies {what}")));
         }
         self.ask(Claim::Committed(node, index, moment));
     }
@@ -164,7 +165,7 @@ impl Slice<'_> {
         let text =
             (Topic::Apply, format!("{node} applies entry {index} to a state machine that lacks {skipped}"));
         if let TraceEvent::Started { snapshot_index: snapshot @ 1.., .. } = self.record(since).event() {
-            self.tell_of(125, place, "", text);
+            self.tell_of(Priority::IRREGULAR_APPLY, place, "", text);
             self.ask(Claim::Wrote(node, snapshot.into(), self.film.before(since)));
             let text =
                 format!("{} but does not restore its snapshot at index {snapshot}", self.starts(since));
@@ -178,7 +179,7 @@ impl Slice<'_> {
             .filter(|earlier| self.record(*earlier).step != step)
         {
             Some(earlier) => {
-                self.tell_of(125, place, "", text);
+                self.tell_of(Priority::IRREGULAR_APPLY, place, "", text);
                 self.blame_skip(earlier, reached);
             }
             None => self.accuse_at(place, "figure 2", text),
@@ -220,7 +221,7 @@ impl Slice<'_> {
         match lagging.filter(|moment| film.event(node, *moment).is_some_and(|(_, it)| it.step < record.step))
         {
             Some(moment) if film.frame(node, moment).last_applied + 1 == index => {
-                self.tell_of(125, place, "", (Topic::Apply, text));
+                self.tell_of(Priority::IRREGULAR_APPLY, place, "", (Topic::Apply, text));
                 let text = format!(
                     "{node} has lastApplied {}{}, although its state machine is at index {reached}",
                     index - 1,

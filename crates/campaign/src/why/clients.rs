@@ -1,6 +1,7 @@
 //! Explains the answer that a client got (§8): which node sent it, from which state, and whether that node could know
 //! that the state was current.
 
+use crate::why::priority::Priority;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_sim::trace::{Record, What};
@@ -55,7 +56,7 @@ impl Slice<'_> {
             self.ask(Claim::Holds(node, index, moment));
         } else {
             let text = format!("{node} replies to {command}{what} at index {index}");
-            self.tell_of(106, place, "§8", text);
+            self.tell_of(Priority::CLIENT_REPLY, place, "§8", text);
             self.ask(Claim::Committed(node, index, moment));
         }
     }
@@ -80,7 +81,7 @@ impl Slice<'_> {
         let again = self.records(0, usize::MAX).rfind(|(_, record)| applied(record, second));
         if let Some((place, record)) = once {
             self.tell_of(
-                118,
+                Priority::VIOLATION_CONTEXT,
                 place,
                 "§8",
                 (Topic::Apply, format!("{} applies {command} at index {}", record.node, first.0)),
@@ -109,7 +110,7 @@ impl Slice<'_> {
         let again = |record: &Record| record.what == What::AskedAgain && is(record);
         if let Some((place, record)) = self.records(0, put).rfind(|(_, record)| again(record)) {
             let text = format!("the client retries {command} at {}", record.node);
-            self.tell_of(116, place, "§8", text);
+            self.tell_of(Priority::CLIENT_RETRY, place, "§8", text);
         }
     }
 

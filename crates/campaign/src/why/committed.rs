@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::reel::Frame;
 use crate::why::format::{commas, entry, members, message, occasion, place as in_place};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
@@ -85,7 +86,7 @@ impl Slice<'_> {
         self.counted_in(Quorum::Commit, node, moment, members, copies);
         let is_count_known = self.tells_acknowledgements() || !self.has_heard(node, moment);
         if !is_count_known {
-            self.tell_of(90, place, "§5.3", (Topic::Commit, format!("{node} commits {what}")));
+            self.tell_of(Priority::COMMIT, place, "§5.3", (Topic::Commit, format!("{node} commits {what}")));
         } else if !self.is_quorum(Quorum::Commit, members, copies) {
             self.stale_ack(node, index, copies, moment);
             self.short_acks(node, index, &acknowledged, place);
@@ -100,7 +101,7 @@ impl Slice<'_> {
             self.accuse_at(place, "§5.4.2", text);
         } else {
             let text = (Topic::Commit, format!("{node} commits entry {index} in term {term} {tally}"));
-            self.tell_of(100, place, "§5.3", text);
+            self.tell_of(Priority::COUNTED_COMMIT, place, "§5.3", text);
         }
         let ours = self.film.reel(node).memory.whole(moment);
         enough.iter().for_each(|one| self.backed(node, index, &ours, *one));
@@ -145,7 +146,7 @@ impl Slice<'_> {
                 ack.peer,
                 message(ack)
             );
-            self.tell_of(110, arrival, "", (Topic::Start, text));
+            self.tell_of(Priority::UNSOUND_ACK, arrival, "", (Topic::Start, text));
         }
     }
 
@@ -162,7 +163,7 @@ impl Slice<'_> {
         });
         if let Some((place, record)) = stale {
             self.tell_of(
-                124,
+                Priority::STALE_ACK,
                 place,
                 "",
                 format!("{node} receives {}'s stale {}", record.peer, message(record)),
@@ -238,7 +239,7 @@ impl Slice<'_> {
             let event = film.tape().event(step).map_or(sent, |(place, _)| place);
             let text = (Topic::Log, self.premature_ack(event, one.index, leader));
             match self.goes_on_after_failure(by, sent) {
-                true => self.tell_of(110, sent, "figure 2", text),
+                true => self.tell_of(Priority::UNSOUND_ACK, sent, "figure 2", text),
                 false => self.accuse_at(sent, "figure 2", text),
             }
         }
@@ -318,7 +319,7 @@ impl Slice<'_> {
         let whole = |node: NodeId| film.reel(node).memory.whole(moment);
         if let Some(at) = differs(&whole(leader), &whole(by), one.index) {
             let text = (Topic::Log, format!("{by} acks index {} to {leader}", one.index));
-            self.tell_of(170, sent, "§5.3", text);
+            self.tell_of(Priority::MISLEADING_ACK, sent, "§5.3", text);
             self.parted_from(leader, by, at, (film.tape().records()[sent].step, moment));
         }
     }
@@ -392,7 +393,7 @@ impl Slice<'_> {
         } else {
             let text =
                 (Topic::Commit, format!("{node} learns from {leader} that index {index} is committed"));
-            self.tell_of(60, place, "§5.3", text);
+            self.tell_of(Priority::LEARNED_COMMIT, place, "§5.3", text);
         }
         self.ask(Claim::Committed(leader, index, sent));
     }

@@ -5,6 +5,7 @@
 
 use crate::recording::tape::sends;
 use crate::why::format::message;
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
@@ -59,7 +60,7 @@ impl Slice<'_> {
             .rfind(|(_, record)| record.node == at.node && record.time <= at.time && record.step <= at.step);
         if let Some((place, _)) = last {
             let text = format!("entry {index} is durable on {disks} of {nodes} voters");
-            self.tell_of(200, place, "", (Topic::End, text));
+            self.tell_of(Priority::SYMPTOM, place, "", (Topic::End, text));
         }
     }
 
@@ -72,7 +73,9 @@ impl Slice<'_> {
         match fault
             .filter(|(place, _)| self.told.iter().all(|it| it.place != *place || it.topic == Topic::End))
         {
-            Some((place, record)) if record.what == What::Crashed => self.crash(200, place, None),
+            Some((place, record)) if record.what == What::Crashed => {
+                self.crash(Priority::DISK_LOSS, place, None)
+            }
             Some((place, _)) => _ = self.disk_loss(at.node, place, place + 1, &format!("entry {index}")),
             None => {}
         }

@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::left;
 use crate::why::format::{end, entry as describe, list, members, occasion, whom};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeMap;
@@ -51,7 +52,13 @@ impl Slice<'_> {
         } else {
             let votes = if told { format!(" {tally}") } else { String::new() };
             let text = (Topic::Election, format!("{node} becomes leader of term {term}{votes}{without}"));
-            self.tell(120, node, moment, if without.is_empty() { "§5.2" } else { "§5.4.1" }, text);
+            self.tell(
+                Priority::ELECTION,
+                node,
+                moment,
+                if without.is_empty() { "§5.2" } else { "§5.4.1" },
+                text,
+            );
         }
         for (voter, place) in ballot.granted {
             self.weigh_logs(node, voter, term, place);
@@ -159,7 +166,7 @@ impl Slice<'_> {
                 self.prompted(node, sent),
                 end((index, last_term))
             );
-            self.tell(119, node, sent, "§5.2", (Topic::Vote, text));
+            self.tell(Priority::CANDIDATE_LOG, node, sent, "§5.2", (Topic::Vote, text));
             let text = (
                 Topic::Vote,
                 format!(
@@ -207,7 +214,7 @@ impl Slice<'_> {
     pub(super) fn withdrawn_vote(&mut self, voter: NodeId, term: Term, until: Moment) {
         let Some(&(candidate, place)) = self.votes(voter, term).first() else { return };
         let text = format!("{voter} votes for {} in term {term}", whom(voter, candidate));
-        self.tell_of(115, place, "§5.2", (Topic::Vote, text));
+        self.tell_of(Priority::EARLIER_VOTE, place, "§5.2", (Topic::Vote, text));
         self.takes_back(voter, term, self.film.before(place), until);
     }
 
@@ -218,10 +225,10 @@ impl Slice<'_> {
         for vote in rest.iter().copied() {
             let (candidate, place) = vote;
             let votes = |candidate| format!("{voter} votes for {} in term {term}", whom(voter, candidate));
-            self.tell_of(115, before.1, "§5.2", (Topic::Vote, votes(before.0)));
+            self.tell_of(Priority::EARLIER_VOTE, before.1, "§5.2", (Topic::Vote, votes(before.0)));
             // If a node forgot its vote, the bug is where it forgot, not where it voted again.
             match self.forgot(voter, term, before, place) {
-                true => self.tell_of(116, place, "§5.2", (Topic::Vote, votes(candidate))),
+                true => self.tell_of(Priority::LATER_VOTE, place, "§5.2", (Topic::Vote, votes(candidate))),
                 false => self.accuse_at(place, "§5.2", (Topic::Vote, votes(candidate) + ", its second vote")),
             }
             before = vote;
@@ -282,10 +289,15 @@ impl Slice<'_> {
         if held.stored_term == term && held.stored_vote == Some(candidate) || held.stored_term > term {
             return false;
         }
-        self.crash(114, crash, Some("the vote"));
+        self.crash(Priority::LOST_VOTE, crash, Some("the vote"));
         let has_term = held.stored_term == term;
         if let Some((start, _)) = start.filter(|_| has_term && held.stored_vote.is_none()) {
-            self.tell_of(114, start, "", (Topic::Start, self.starts(start) + " with no vote on disk"));
+            self.tell_of(
+                Priority::LOST_VOTE,
+                start,
+                "",
+                (Topic::Start, self.starts(start) + " with no vote on disk"),
+            );
         }
         // A candidate may request votes before its own is durable, as long as it does not count that vote.
         let led = self.film.reel(voter).first(0, |frame| frame.role == Role::Leader && frame.term == term);

@@ -3,6 +3,7 @@
 
 use crate::recording::Moment;
 use crate::why::format::{entry, named, occasion};
+use crate::why::priority::Priority;
 use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
@@ -36,12 +37,12 @@ impl Slice<'_> {
                 Topic::Log,
                 format!("{node} adds {} to its log{}", named(index, held), self.trigger(node, moment)),
             );
-            return self.tell(70, node, moment, "", text);
+            return self.tell(Priority::UNEXPLAINED_APPEND, node, moment, "", text);
         }
         let text = (Topic::Log, format!("{node} appends {} as leader", named(index, held)));
         // A new leader's no-op is part of its election.
         if held.command.is_some() || self.film.frame(node, moment.saturating_sub(1)).role == Role::Leader {
-            self.tell(80, node, moment, "§5.3", text);
+            self.tell(Priority::LEADER_APPEND, node, moment, "§5.3", text);
         }
         self.ask(Claim::Led(node, frame.term));
     }
@@ -66,11 +67,13 @@ impl Slice<'_> {
             let text = (Topic::Start, format!("{text}, {why}"));
             return self.accuse(node, moment, "figure 2", text);
         }
-        let Some((crash, _)) = crash else { return self.tell(66, node, moment, "", (Topic::Start, text)) };
+        let Some((crash, _)) = crash else {
+            return self.tell(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::Start, text));
+        };
         let alive = film.before(crash);
         let text = text + &self.predecessor(node, index, (crash, moment));
         if index <= covered {
-            self.tell(66, node, moment, "§7", (Topic::Start, text));
+            self.tell(Priority::RECOVERED_ENTRY, node, moment, "§7", (Topic::Start, text));
             self.ask(Claim::Wrote(node, covered, alive));
         } else {
             if let Some(removed) = self.had_removed(node, index, held, alive) {
@@ -78,7 +81,7 @@ impl Slice<'_> {
                 let text = (Topic::Log, format!("{node} truncates {what} in memory but leaves it on disk"));
                 self.accuse(node, removed, "§5.3", text);
             }
-            self.tell(66, node, moment, "", (Topic::Start, text));
+            self.tell(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::Start, text));
         }
         let written = self.written_before(node, index, held, alive);
         let to_the_crash = film.entry(node, index, alive) == Some(held);
@@ -102,7 +105,7 @@ impl Slice<'_> {
             && self.first_record(node, What::Wrote, place, crash).is_some()
         {
             self.tell_of(
-                100,
+                Priority::INTERRUPTED_WRITE,
                 place,
                 "",
                 (Topic::Log, format!("{node} starts a log write{}", occasion(event))),
@@ -157,10 +160,10 @@ impl Slice<'_> {
                         held.term
                     ),
                 );
-                self.tell(105, node, moment, "§5.3", text);
+                self.tell(Priority::REPLACED_ENTRY, node, moment, "§5.3", text);
             }
             None => self.tell(
-                74,
+                Priority::FOLLOWER_APPEND,
                 node,
                 moment,
                 "§5.3",

@@ -2,14 +2,12 @@
 
 use crate::recording::Moment;
 use crate::why::format::{count, entries, list, millis};
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Told, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{DiskState, Record, What};
-
-/// The weight of a fault: less than that of the steps that it affects.
-const WEIGHT: u8 = 40;
 
 /// A crash lists its unsynced writes if there are at most this many.
 const MAX_WRITES: u32 = 4;
@@ -47,8 +45,8 @@ impl Slice<'_> {
         if let Some(crash) = self.last_record(node, What::Crashed, from, to)
             && let Some(start) = self.first_record(node, What::Started, crash, to + 1)
         {
-            self.crash(WEIGHT, crash, None);
-            self.tell_of(WEIGHT, start, "", (Topic::Start, self.starts(start)));
+            self.crash(Priority::FAULT, crash, None);
+            self.tell_of(Priority::FAULT, start, "", (Topic::Start, self.starts(start)));
         } else if let Some(pause) = self.last_record(node, What::Paused, from, to) {
             self.pause(pause);
         }
@@ -65,7 +63,7 @@ impl Slice<'_> {
         let text =
             format!("{node}'s disk is wiped, including {loses}; Raft assumes that durable state survives");
         if !self.replaced_disk(node, wipe) {
-            self.tell_of(200, wipe, "", (Topic::Crash, text));
+            self.tell_of(Priority::DISK_LOSS, wipe, "", (Topic::Crash, text));
         }
         self.restart(node, to);
         true
@@ -90,7 +88,7 @@ impl Slice<'_> {
     fn leader_fails(&mut self, node: NodeId, from: usize, to: usize) {
         let leads = |place: &usize| self.film.frame(node, self.film.before(*place)).role == Role::Leader;
         if let Some(crash) = self.first_record(node, What::Crashed, from, to).filter(leads) {
-            self.crash(WEIGHT, crash, None);
+            self.crash(Priority::FAULT, crash, None);
         } else if let Some(pause) = self.last_record(node, What::Paused, from, to).filter(leads) {
             self.pause(pause);
         }
@@ -104,7 +102,7 @@ impl Slice<'_> {
                 .filter(|place| self.first_record(node, ends, *place, until).is_none())
         };
         if let Some(crash) = lasts(What::Crashed, What::Started) {
-            self.crash(WEIGHT, crash, None);
+            self.crash(Priority::FAULT, crash, None);
         } else if let Some(pause) = lasts(What::Paused, What::Resumed)
             .filter(|pause| self.first_record(node, What::Started, *pause, until).is_none())
         {
@@ -116,14 +114,14 @@ impl Slice<'_> {
     pub(super) fn restart(&mut self, node: NodeId, until: usize) {
         let crash = self.last_record(node, What::Crashed, 0, until);
         if let Some(start) = crash.and_then(|crash| self.first_record(node, What::Started, crash, until)) {
-            self.tell_of(100, start, "", (Topic::Start, self.starts(start)));
+            self.tell_of(Priority::RESTART, start, "", (Topic::Start, self.starts(start)));
         }
     }
 
     /// Adds a fault, unless it already has a line.
     pub(super) fn fault(&mut self, place: usize, text: String) {
         if self.told.iter().all(|told| told.place != place) {
-            self.tell_of(WEIGHT, place, "", text);
+            self.tell_of(Priority::FAULT, place, "", text);
         }
     }
 
@@ -164,7 +162,7 @@ impl Slice<'_> {
     }
 
     /// Adds a crash with its cause, and with what the node `loses` if the caller knows.
-    pub(super) fn crash(&mut self, weight: u8, place: usize, loses: Option<&str>) {
+    pub(super) fn crash(&mut self, priority: Priority, place: usize, loses: Option<&str>) {
         let Record { node, step, .. } = *self.record(place);
         let has = |what| self.film.tape().of_step(step).any(|(_, record)| record.what == what);
         let crashes = match (has(What::Halted), has(What::Failed)) {
@@ -181,7 +179,7 @@ impl Slice<'_> {
             None if has(What::Torn) => " during a write, leaving a torn record on disk".to_owned(),
             None => self.unsynced(place),
         };
-        self.tell_of(weight, place, "", (Topic::Crash, crashes + &effect));
+        self.tell_of(priority, place, "", (Topic::Crash, crashes + &effect));
     }
 
     /// What a crash did to the unsynced writes, for the end of a sentence. Empty if none was lost.

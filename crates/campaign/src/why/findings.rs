@@ -2,6 +2,7 @@
 
 use crate::recording::tape::receives;
 use crate::why::format::{commas, message, occasion, shortfall};
+use crate::why::priority::Priority;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::statement::{Evidence, Statement};
@@ -32,7 +33,7 @@ impl Slice<'_> {
             pairs.find_map(|(one, other)| rules.iter().find_map(|rule| rule(self, place, one.says, other)));
         let Some((section, topic, text)) = blame else { return false };
         if self.foreign_chunk(evidence) {
-            self.tell_of(200, place, section, (topic, text));
+            self.tell_of(Priority::SYMPTOM, place, section, (topic, text));
         } else if self.lines_of(event.step).all(|told| !told.line.broken)
             && !(topic == Topic::Read && self.blames_read_index(event.node))
         {
@@ -139,7 +140,7 @@ impl Slice<'_> {
                     earlier.filter(|(_, record)| record.node == node && receives(record, "InstallSnapshot"));
                 for (arrival, chunk) in chunks.take(CHUNKS_SHOWN) {
                     let text = format!("{node} receives {}'s {}", chunk.peer, message(chunk));
-                    self.tell_of(110, arrival, "", (Topic::Start, text));
+                    self.tell_of(Priority::SNAPSHOT_CHUNK, arrival, "", (Topic::Start, text));
                 }
                 Some((
                     "figure 13",

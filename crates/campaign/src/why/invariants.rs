@@ -2,6 +2,7 @@
 
 use crate::recording::tape::arrived;
 use crate::why::format::{end, millis, nodes, occasion, role, shortfall};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
@@ -48,16 +49,16 @@ impl Slice<'_> {
         } else if finding.property == Property::PersistBeforeSend {
             self.premature_message(place)
                 .into_iter()
-                .for_each(|text| self.tell_of(150, place, section, text));
+                .for_each(|text| self.tell_of(Priority::INVARIANT_VIOLATION, place, section, text));
         } else if let Some(fact) = finding.facts.last().filter(|fact| fact.at.step == at.step) {
-            self.tell_of(150, place, section, fact.text.clone());
+            self.tell_of(Priority::INVARIANT_VIOLATION, place, section, fact.text.clone());
         }
     }
 
     /// Adds a line about an earlier or later step that the evidence names.
     fn context(&mut self, at: At, topic: Topic, text: String) {
         if let Some((place, _)) = self.film.tape().event(at.step) {
-            self.tell_of(118, place, "", (topic, text));
+            self.tell_of(Priority::VIOLATION_CONTEXT, place, "", (topic, text));
         }
     }
 

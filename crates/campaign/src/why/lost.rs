@@ -3,6 +3,7 @@
 
 use crate::recording::Moment;
 use crate::why::format::{entry, place as in_place};
+use crate::why::priority::Priority;
 use crate::why::received::Received;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
@@ -64,7 +65,7 @@ impl Slice<'_> {
             }
             None => format!("{node} deletes {}{}", entry(index, held), self.trigger(node, moment)),
         };
-        self.tell(112, node, moment, "§5.3", (Topic::Log, text));
+        self.tell(Priority::LOST_ENTRY, node, moment, "§5.3", (Topic::Log, text));
         self.ask(Claim::Led(leader, term));
         self.ask(Claim::Holds(leader, index, sent));
     }
@@ -106,7 +107,7 @@ impl Slice<'_> {
                 );
                 self.accuse_at(crash, "figure 2", (Topic::Crash, text));
             } else {
-                self.crash(112, crash, Some(&format!("{what}, which is not durable")));
+                self.crash(Priority::LOST_ENTRY, crash, Some(&format!("{what}, which is not durable")));
             }
         }
     }

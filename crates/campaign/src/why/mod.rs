@@ -26,7 +26,7 @@
 //! `roots` chooses the first claims and `slice` works through them. `invariants` adds violated protocol
 //! invariants. `selection` merges and orders the lines, with the faults that `faults` and `network` find
 //! relevant. `reported` knows which message fields the system omits, and `quorums` which quorum sizes it
-//! declares. `format` turns values into text.
+//! declares. `format` turns values into text. `priority` ranks the kinds of lines.
 
 mod applied;
 mod clients;
@@ -44,6 +44,7 @@ mod membership;
 mod network;
 mod persistence;
 mod pre_vote;
+mod priority;
 mod quorums;
 mod reads;
 mod received;

@@ -2,15 +2,13 @@
 
 use crate::recording::tape::{arrived, begins_step};
 use crate::why::format::{commas, kind, list, message, millis, nodes};
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Told, Topic};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_sim::decoded::{LinkState, Partition};
 use whitewater_sim::trace::{Record, Shape, What};
-
-/// The weight of a line about a message: less than that of any other fault.
-const WEIGHT: u8 = 36;
 
 impl Slice<'_> {
     /// Adds the network faults behind these lines, which are in time order.
@@ -99,7 +97,7 @@ impl Slice<'_> {
                 1 => format!("{from}'s {} to {to} is {fate}", message(first)),
                 count => format!("{from}'s messages to {to} are {fate} ({count} messages)"),
             };
-            self.tell_of(WEIGHT, places[0], "", (Topic::Network, text));
+            self.tell_of(Priority::LOST_MESSAGE, places[0], "", (Topic::Network, text));
         }
     }
 
@@ -125,7 +123,7 @@ impl Slice<'_> {
             return;
         };
         self.tell_of(
-            WEIGHT + 1,
+            Priority::LATE_MESSAGE,
             sent,
             "",
             (Topic::Network, format!("{from}'s {} to {to} {fate}", kind(record))),

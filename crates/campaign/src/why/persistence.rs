@@ -3,6 +3,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::left;
 use crate::why::format::{entries, place as in_place, whom};
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::{Kind, Role};
@@ -19,7 +20,7 @@ impl Slice<'_> {
         let Some((place, _)) = self.film.tape().event(step) else { return };
         let Some(text) = self.premature_message(place) else { return };
         if self.goes_on_after_failure(node, place + 1) || self.starts_ahead(node, place + 1) {
-            return self.tell_of(130, place, "figure 2", text);
+            return self.tell_of(Priority::UNPERSISTED_STATE, place, "figure 2", text);
         }
         self.entered_unstored(node, step);
         self.accuse_at(place, finding.property.section(), text);
@@ -109,13 +110,13 @@ impl Slice<'_> {
             if range.contains(&index) {
                 let written = entries(range.start, range.end - 1);
                 self.tell_of(
-                    125,
+                    Priority::OVERLAPPING_WRITE,
                     write,
                     "",
                     (Topic::Log, format!("{node} writes {written} while an earlier fsync is in progress")),
                 );
                 let text = format!("{node}'s fsync from step {cause} completes; it does not cover {written}");
-                self.tell_of(125, place, "", (Topic::Start, text));
+                self.tell_of(Priority::OVERLAPPING_WRITE, place, "", (Topic::Start, text));
             }
         }
     }
@@ -131,7 +132,7 @@ impl Slice<'_> {
         let stored = film.frame(node, entered).stored_term;
         if stored < term {
             let text = format!("{node} moves to term {term}, with term {stored} still on disk");
-            self.tell(130, node, entered, "figure 2", text);
+            self.tell(Priority::UNPERSISTED_STATE, node, entered, "figure 2", text);
         }
     }
 

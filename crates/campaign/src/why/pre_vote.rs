@@ -2,6 +2,7 @@
 
 use crate::recording::tape::{is_granted, receives, sends};
 use crate::why::format::{millis, occasion, whom};
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
@@ -23,10 +24,14 @@ impl Slice<'_> {
         let event = self.record(place);
         let text = format!("{node} starts an election for term {term}{}", occasion(event));
         if receives(event, "TimeoutNow") {
-            self.tell_of(98, place, "thesis §3.10", (Topic::Vote, text));
-            self.film.tape().sender(place).into_iter().for_each(|sent| self.timeout_now(97, sent));
+            self.tell_of(Priority::TRANSFER_CANDIDACY, place, "thesis §3.10", (Topic::Vote, text));
+            self.film
+                .tape()
+                .sender(place)
+                .into_iter()
+                .for_each(|sent| self.timeout_now(Priority::TIMEOUT_NOW, sent));
         } else if receives(event, "PreVoteReply") && !self.leaders(self.film.before(place)).is_empty() {
-            self.tell_of(70, place, "thesis §9.6", (Topic::Vote, text));
+            self.tell_of(Priority::PRE_VOTE_CANDIDACY, place, "thesis §9.6", (Topic::Vote, text));
         }
     }
 
@@ -51,14 +56,14 @@ impl Slice<'_> {
         let Some((began, round)) = began else { return false };
         let vote = format!("its vote for {} in term {term}", whom(node, vote));
         let text = format!("{node} starts a pre-vote, which must not clear {vote}");
-        self.tell_of(200, began, "thesis §9.6", (Topic::Vote, text));
+        self.tell_of(Priority::ERASED_VOTE, began, "thesis §9.6", (Topic::Vote, text));
         let text = format!(
             "{node} erases {vote} from disk{}; this is its first write since step {}, so it may have \
              cleared the vote there",
             occasion(event),
             round.step
         );
-        self.tell_of(200, place, "§5.2", (Topic::Vote, text));
+        self.tell_of(Priority::ERASED_VOTE, place, "§5.2", (Topic::Vote, text));
         true
     }
 
@@ -78,12 +83,17 @@ impl Slice<'_> {
         let node = event.node;
         let round = self.pre_vote_round(node, place).filter(|_| receives(event, "PreVoteReply"));
         let Some((began, _)) = round else { return false };
-        self.tell_of(118, began, "thesis §9.6", (Topic::Vote, format!("{node} starts a pre-vote")));
+        self.tell_of(
+            Priority::VIOLATION_CONTEXT,
+            began,
+            "thesis §9.6",
+            (Topic::Vote, format!("{node} starts a pre-vote")),
+        );
         let contact = self.leader_contact(node, term.saturating_sub(1), place);
         let Some(heard) = contact.filter(|heard| *heard > began) else { return false };
         let Record { peer, term: old, time, .. } = *self.record(heard);
         let text = format!("{node} hears from {peer}, the leader of term {old}");
-        self.tell_of(118, heard, "", (Topic::Start, text));
+        self.tell_of(Priority::VIOLATION_CONTEXT, heard, "", (Topic::Start, text));
         let text = format!(
             "{node} starts an election for term {term}{}, {} after last hearing from {peer}, which ended \
              its pre-vote",

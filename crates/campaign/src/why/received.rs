@@ -6,6 +6,7 @@
 
 use crate::recording::Moment;
 use crate::why::format::{entry, message, named, place as in_place};
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
@@ -88,7 +89,13 @@ impl Slice<'_> {
         match by {
             Culprit::Sender => self.accuse_at(received.sent_at, section, text),
             Culprit::Receiver => self.accuse(received.node, received.moment, section, (Topic::Log, text)),
-            Culprit::Unknown => self.tell(210, received.node, received.moment, section, (Topic::Log, text)),
+            Culprit::Unknown => self.tell(
+                Priority::UNATTRIBUTED_VIOLATION,
+                received.node,
+                received.moment,
+                section,
+                (Topic::Log, text),
+            ),
         }
         true
     }

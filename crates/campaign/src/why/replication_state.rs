@@ -3,6 +3,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::{is_granted, is_sent, receives};
 use crate::why::format::message;
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -56,7 +57,7 @@ impl Slice<'_> {
         let Some((holder, removed)) = self.removal(node, wipe) else { return false };
         self.proposed(holder, removed, self.film.before(wipe));
         let text = format!("{node}'s disk is replaced with an empty one while it is not a member");
-        self.tell_of(200, wipe, "", (Topic::Crash, text));
+        self.tell_of(Priority::DISK_LOSS, wipe, "", (Topic::Crash, text));
         let last = self.film.moments().len() - 1;
         let added = self.all().find_map(|holder| {
             let mut all = self.configurations(holder, last).into_iter();
@@ -90,7 +91,7 @@ impl Slice<'_> {
                 "{leader} receives {peer}'s {}, sent before its disk was replaced",
                 message(self.record(ack))
             );
-            self.tell_of(200, ack, "", (Topic::Start, text));
+            self.tell_of(Priority::DISK_LOSS, ack, "", (Topic::Start, text));
         }
     }
 }

@@ -3,6 +3,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::is_sent;
 use crate::why::format::{asked, message, named, occasion};
+use crate::why::priority::Priority;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
@@ -236,7 +237,7 @@ impl Slice<'_> {
                     named(first, theirs)
                 ),
             };
-            self.tell(200, b.0, b.1, "§5.3", (Topic::End, text));
+            self.tell(Priority::SYMPTOM, b.0, b.1, "§5.3", (Topic::End, text));
         }
         for index in places {
             self.ask(Claim::Holds(b.0, index, b.1));
@@ -295,7 +296,7 @@ impl Slice<'_> {
         let until = self.film.noted(self.film.end_of(finding.at.step, node));
         let crash = self.last_record(node, What::Crashed, 0, until);
         if let Some(crash) = crash.filter(|_| !self.has_blame()) {
-            self.crash(80, crash, None);
+            self.crash(Priority::LAST_CRASH, crash, None);
         }
     }
 
@@ -309,7 +310,7 @@ impl Slice<'_> {
                 let cause = tape.event(event.cause).filter(|(place, _)| tape.sender(*place).is_none());
                 let cause = cause.map_or_else(String::new, |(_, cause)| occasion(cause));
                 self.tell_of(
-                    20,
+                    Priority::CAUSAL_MESSAGE,
                     sent,
                     "",
                     (
@@ -333,7 +334,7 @@ impl Slice<'_> {
             (.., What::Failed) => format!("{node}'s disk write fails"),
             _ => format!("{node}'s timer fires"),
         };
-        self.tell_of(96, place, "", (Topic::Start, text));
+        self.tell_of(Priority::TRIGGER, place, "", (Topic::Start, text));
     }
 
     /// Describes the event of the step with the finding. Used when there is nothing better to say.
@@ -350,7 +351,7 @@ impl Slice<'_> {
         let anybody = |index: &Index| self.all().any(|node| self.film.entry(node, *index, moment).is_some());
         if let Some(index) = holds.filter(anybody) {
             let text = format!("the logs contain {}", self.who_holds(index, moment));
-            self.tell(120, node, moment, "", text);
+            self.tell(Priority::CLUSTER_STATE, node, moment, "", text);
         }
         self.steps_to(blamed.unwrap_or(finding.at.step));
         if let Some((place, _)) = self.film.tape().of_step(finding.at.step).last()

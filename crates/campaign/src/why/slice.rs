@@ -4,6 +4,7 @@ use crate::recording::tape::{begins_step, left};
 use crate::recording::{Film, Moment};
 use crate::why::Line;
 use crate::why::format::{members, occasion};
+use crate::why::priority::{Priority, weight};
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
@@ -168,13 +169,13 @@ impl<'a> Slice<'a> {
     /// Adds a line about a correct step of a node that ended at this moment.
     pub(super) fn tell(
         &mut self,
-        weight: u8,
+        priority: Priority,
         node: NodeId,
         moment: Moment,
         section: &'static str,
         text: impl Into<Sentence>,
     ) {
-        self.add(Some(weight), self.locate_moment(node, moment), section, text.into());
+        self.add(Some(priority), self.locate_moment(node, moment), section, text.into());
     }
 
     /// Adds a line about a broken rule in a step of a node that ended at this moment.
@@ -191,12 +192,12 @@ impl<'a> Slice<'a> {
     /// Adds a line about a record of the trace.
     pub(super) fn tell_of(
         &mut self,
-        weight: u8,
+        priority: Priority,
         place: usize,
         section: &'static str,
         text: impl Into<Sentence>,
     ) {
-        self.add(Some(weight), self.locate(place), section, text.into());
+        self.add(Some(priority), self.locate(place), section, text.into());
     }
 
     /// Adds a line about a rule that was broken at a record of the trace.
@@ -225,18 +226,17 @@ impl<'a> Slice<'a> {
         (place, at(record))
     }
 
-    /// Adds a line, or merges it with one about the same event. A line without a weight blames its step.
+    /// Adds a line, or merges it with one about the same event. A line without a priority blames its step.
     fn add(
         &mut self,
-        weight: Option<u8>,
+        priority: Option<Priority>,
         (place, at): (usize, At),
         section: &'static str,
         Sentence(topic, text): Sentence,
     ) {
         let depth = self.depth;
-        let line = Line { at, text, section: section.into(), broken: weight.is_none() };
-        let weight = weight
-            .map_or(250_u8.saturating_sub(depth), |weight| weight.saturating_sub(depth.saturating_mul(2)));
+        let line = Line { at, text, section: section.into(), broken: priority.is_none() };
+        let weight = weight(priority, depth);
         let same = |told: &&mut Told| {
             let here = (told.place, told.line.at.node) == (place, at.node);
             let may_recur = matches!(topic, Topic::Start | Topic::Crash);

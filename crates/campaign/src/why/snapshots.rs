@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::{arrived, is_sent, left};
 use crate::why::format::{entry, list, place as in_place};
+use crate::why::priority::Priority;
 use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeSet;
 use whitewater_check::observe::Kind;
@@ -27,7 +28,7 @@ impl Slice<'_> {
             return self.keeps_behind(node, index, held, moment, place);
         }
         let text = (Topic::Snapshot, format!("{node} installs {leader}'s snapshot at index {reaches}"));
-        self.tell(90, node, moment, "§7", text);
+        self.tell(Priority::COVERING_SNAPSHOT, node, moment, "§7", text);
         self.ask(Claim::Led(leader, term));
         if let Some((_, sent)) = self.sent_at(place) {
             self.ask(Claim::Holds(leader, index, sent));
@@ -98,7 +99,7 @@ impl Slice<'_> {
                 (Topic::Snapshot, format!("{what}, although its log matches the snapshot's last entry"));
             self.accuse(node, moment, "§7", text);
         } else {
-            self.tell(112, node, moment, "§7", (Topic::Snapshot, what));
+            self.tell(Priority::LOST_ENTRY, node, moment, "§7", (Topic::Snapshot, what));
         }
     }
 
@@ -118,7 +119,7 @@ impl Slice<'_> {
         if state != index {
             text += &format!(", which contains the state at index {state}");
         }
-        self.tell_of(100, place, "§7", (Topic::Snapshot, text));
+        self.tell_of(Priority::SNAPSHOT_RESTORED, place, "§7", (Topic::Snapshot, text));
         self.taken_by(from.unwrap_or(node), index, place);
     }
 
@@ -147,7 +148,7 @@ impl Slice<'_> {
             None => format!("{node} takes a snapshot at index {index}"),
         };
         if state == index {
-            return self.tell_of(80, place, "§7", (Topic::Snapshot, text));
+            return self.tell_of(Priority::SNAPSHOT_ORIGIN, place, "§7", (Topic::Snapshot, text));
         }
         let text = format!("{text}, which contains the state at index {state}");
         let Some((event, sender)) = received.zip(from.map(|event| event.peer)) else {
@@ -171,7 +172,7 @@ impl Slice<'_> {
             );
             return self.accuse_at(place, "figure 13", text);
         }
-        self.tell_of(110, place, "§7", (Topic::Snapshot, text));
+        self.tell_of(Priority::SNAPSHOT_CHUNK, place, "§7", (Topic::Snapshot, text));
         let wrong = |record: &Record| taken(record) && record.node == sender && state_index(record) != index;
         let sent = self.film.tape().sender(event);
         match (self.records(0, place).any(|(_, record)| wrong(record)), sent) {
@@ -232,7 +233,7 @@ impl Slice<'_> {
             }
             None => {
                 self.tell_of(
-                    130,
+                    Priority::SNAPSHOT_SENT,
                     place,
                     "§7",
                     format!("{leader} sends {peer} its snapshot at index {last_index}"),

@@ -2,6 +2,7 @@
 
 use crate::recording::tape::{receives, sends};
 use crate::why::format::{occasion, votes};
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::types::NodeId;
 use whitewater_sim::administered::Administered;
@@ -22,10 +23,10 @@ impl Slice<'_> {
     }
 
     /// Adds the sending of a TimeoutNow.
-    pub(super) fn timeout_now(&mut self, weight: u8, sent: usize) {
+    pub(super) fn timeout_now(&mut self, priority: Priority, sent: usize) {
         let Record { node, peer, .. } = *self.record(sent);
         let text = format!("{node} sends TimeoutNow to transfer leadership to {peer}");
-        self.tell_of(weight, sent, "", (Topic::Transfer, text));
+        self.tell_of(priority, sent, "", (Topic::Transfer, text));
     }
 
     pub(super) fn stuck_transfer(&mut self, since: usize) {
@@ -56,7 +57,7 @@ impl Slice<'_> {
         if let Some(moment) = removed.filter(|_| is_voter(before)) {
             let used = self.sourced(node, film.frame(node, moment).members, moment);
             let text = format!("{node} removes transfer target {peer} from the voters: it adopts {used}");
-            self.tell(214, node, moment, TRANSFER, (Topic::Configuration, text));
+            self.tell(Priority::REQUEST_OBSTACLE, node, moment, TRANSFER, (Topic::Configuration, text));
         }
     }
 
@@ -64,7 +65,7 @@ impl Slice<'_> {
     fn takes_over(&mut self, arrival: usize, target: NodeId) {
         let (film, order) = (self.film, self.record(arrival));
         let Some(sent) = film.tape().sender(arrival) else { return };
-        self.timeout_now(212, sent);
+        self.timeout_now(Priority::STUCK_TRANSFER_STEP, sent);
         if order.node != target {
             let text = format!("{} sends TimeoutNow to {} instead of {target}", order.peer, order.node);
             return self.accuse_at(sent, TRANSFER, (Topic::Transfer, text));
@@ -76,7 +77,7 @@ impl Slice<'_> {
             return self.accuse_at(arrival, TRANSFER, format!("{target} starts {what}{}", occasion(order)));
         }
         let text = format!("{target} starts an election for term {term}{}", occasion(order));
-        self.tell_of(212, arrival, TRANSFER, (Topic::Vote, text));
+        self.tell_of(Priority::STUCK_TRANSFER_STEP, arrival, TRANSFER, (Topic::Vote, text));
         let ignored = self.records(arrival, usize::MAX).find(|(_, record)| {
             (record.peer, record.term.into()) == (target, term)
                 && receives(record, "RequestVote")

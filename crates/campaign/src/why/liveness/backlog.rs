@@ -3,13 +3,11 @@
 
 use crate::recording::Moment;
 use crate::why::format::{count, millis};
+use crate::why::priority::Priority;
 use crate::why::slice::Slice;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::What;
-
-/// The weight of these lines: that of a fault that lasts.
-const WEIGHT: u8 = 205;
 
 impl Slice<'_> {
     /// Since when a node has had events waiting without a break, if that is longer than an election timeout.
@@ -50,7 +48,7 @@ impl Slice<'_> {
             let frame = self.film.frame(node, now);
             let text =
                 format!("{text} (commitIndex {}, lastApplied {})", frame.commit_index, frame.last_applied);
-            self.tell_of(WEIGHT, fsync, "", text);
+            self.tell_of(Priority::BACKLOG, fsync, "", text);
         }
     }
 
@@ -105,6 +103,6 @@ impl Slice<'_> {
             count(largest, "entry", "entries"),
             growth(leader)
         );
-        self.tell(WEIGHT, follower, to, "", text);
+        self.tell(Priority::BACKLOG, follower, to, "", text);
     }
 }

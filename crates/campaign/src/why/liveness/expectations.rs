@@ -5,6 +5,7 @@
 use crate::recording::ConditionHistory;
 use crate::why::format::{asked, end, millis, ordinal};
 use crate::why::network::describe;
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
@@ -14,12 +15,6 @@ use whitewater_sim::measure::Measure;
 use whitewater_sim::plan::Quantifier;
 use whitewater_sim::trace::{DiskState, Record, What};
 use whitewater_sim::verdict::Verdict;
-
-/// The weight of a line that shows where an expectation was missed.
-const MISSED: u8 = 230;
-
-/// The weight of the events around it.
-const CONTEXT: u8 = 110;
 
 /// How many faults and elections of a period are shown.
 const MAX_EVENTS: usize = 8;
@@ -97,7 +92,7 @@ impl Slice<'_> {
             if !is_never {
                 self.overview();
                 let text = format!("`{condition}` was not true at any time so far");
-                self.tell_of(MISSED, end.saturating_sub(1), "", (Topic::End, text));
+                self.tell_of(Priority::UNMET_EXPECTATION, end.saturating_sub(1), "", (Topic::End, text));
             }
             if is_finally {
                 self.show_recovery_crashes();
@@ -114,17 +109,17 @@ impl Slice<'_> {
             self.faults_end(start);
             self.show_recovery_crashes();
         }
-        self.key_events(CONTEXT + 20, (from, to));
-        self.key_events(CONTEXT - 10, (0, from));
+        self.key_events(Priority::EVENT_AT_MISS, (from, to));
+        self.key_events(Priority::EARLIER_EVENT, (0, from));
         if !is_never {
-            self.key_events(CONTEXT, (to, end));
+            self.key_events(Priority::PERIOD_EVENT, (to, end));
         }
         let event = self.film.moments()[moment].ended.and_then(|(step, _)| self.film.tape().event(step));
         if let Some((_, event)) = event {
             self.steps_to(event.step);
         }
         self.tell_of(
-            MISSED,
+            Priority::UNMET_EXPECTATION,
             event.map_or(to.saturating_sub(1), |(place, _)| place),
             "",
             (Topic::Outcome, text),
@@ -161,7 +156,7 @@ impl Slice<'_> {
             return false;
         };
         let text = format!("from here on, no client receives a reply for {}", millis(self.duration(outage)));
-        self.tell_of(MISSED, outage.0, "", text);
+        self.tell_of(Priority::UNMET_EXPECTATION, outage.0, "", text);
         self.period(outage);
         true
     }
@@ -183,8 +178,13 @@ impl Slice<'_> {
             "a client sends {request}, the slowest request: it takes {}",
             millis(self.duration(wait))
         );
-        self.tell_of(MISSED, wait.0, "", text);
-        self.tell_of(MISSED, wait.1, "", format!("the client receives the reply to {request}"));
+        self.tell_of(Priority::UNMET_EXPECTATION, wait.0, "", text);
+        self.tell_of(
+            Priority::UNMET_EXPECTATION,
+            wait.1,
+            "",
+            format!("the client receives the reply to {request}"),
+        );
         self.period(wait);
         true
     }
@@ -206,7 +206,7 @@ impl Slice<'_> {
         let Some(election) = elections.into_iter().max_by_key(|it| self.duration(*it)) else { return false };
         let time = millis(self.duration(election));
         let text = format!("the longest wait for a new leader begins here, and takes {time}");
-        self.tell_of(MISSED, election.0, "", (Topic::Outcome, text));
+        self.tell_of(Priority::UNMET_EXPECTATION, election.0, "", (Topic::Outcome, text));
         self.period(election);
         self.elections((election.0, election.1 + 1));
         true
@@ -216,9 +216,9 @@ impl Slice<'_> {
     fn period(&mut self, (from, to): Period) {
         let (film, first, last) = (self.film, self.film.before(from), self.film.before(to));
         for (place, partition) in LinkState::after(&film.tape().records()[..from]).partitions() {
-            self.tell_of(CONTEXT, place, "", describe(partition));
+            self.tell_of(Priority::PERIOD_EVENT, place, "", describe(partition));
         }
-        self.key_events(CONTEXT, (from, to + 1));
+        self.key_events(Priority::PERIOD_EVENT, (from, to + 1));
         for node in self.all() {
             self.down(node, first);
             self.stalled_disk(node, from);
@@ -232,7 +232,7 @@ impl Slice<'_> {
             let Some(moment) = self.steps_of(leader).rev().find(|moment| *moment <= last) else { continue };
             let (log, commit) = (end(film.last(leader, moment)), film.frame(leader, moment).commit_index);
             let text = format!("{leader} is leader of term {term}; its log {log}, commitIndex is {commit}");
-            self.tell(CONTEXT + 10, leader, moment, "", text);
+            self.tell(Priority::CLUSTER_STATE, leader, moment, "", text);
             self.peers(leader, last).for_each(|peer| self.falls_behind(leader, peer, first, last));
         }
     }
@@ -250,24 +250,24 @@ impl Slice<'_> {
                 format!(", its {} attempt", ordinal(earlier as u32 + 1))
             };
             let text = format!("{node} becomes candidate in term {}{nth}", record.term);
-            self.tell_of(CONTEXT, place, "§5.2", (Topic::Vote, text));
+            self.tell_of(Priority::PERIOD_EVENT, place, "§5.2", (Topic::Vote, text));
         }
     }
 
     /// Shows the last faults, restarts, administrative requests and new leaders in a period.
-    fn key_events(&mut self, weight: u8, (from, to): Period) {
+    fn key_events(&mut self, priority: Priority, (from, to): Period) {
         let mut shown = 0;
         for (place, record) in self.records(from, to).rev() {
             let node = record.node;
             match (record.what, record.event()) {
-                (What::Crashed, _) => self.crash(weight, place, None),
+                (What::Crashed, _) => self.crash(priority, place, None),
                 (What::Paused, _) => self.pause(place),
                 (What::Started, _) if record.time > 0 => {
-                    self.tell_of(weight, place, "", (Topic::Start, self.starts(place)));
+                    self.tell_of(priority, place, "", (Topic::Start, self.starts(place)));
                 }
                 (What::Became(Role::Leader), _) => {
                     let text = format!("{node} becomes leader of term {}", record.term);
-                    self.tell_of(weight, place, "§5.2", (Topic::Election, text));
+                    self.tell_of(priority, place, "§5.2", (Topic::Election, text));
                 }
                 (What::Disk(DiskState::Stalled), _) => self.fault(place, format!("{node}'s disk stalls")),
                 (What::Disk(DiskState::Full), _) => self.fault(place, format!("{node}'s disk is full")),
@@ -276,14 +276,14 @@ impl Slice<'_> {
                 }
                 (What::Disk(DiskState::Wiped), _) => self.fault(place, format!("{node}'s disk is wiped")),
                 (_, TraceEvent::Partitioned { partition }) => {
-                    self.tell_of(weight, place, "", describe(partition))
+                    self.tell_of(priority, place, "", describe(partition))
                 }
                 (_, TraceEvent::Healed { remaining: 0, .. }) => {
-                    self.tell_of(weight, place, "", "the network heals".to_owned());
+                    self.tell_of(priority, place, "", "the network heals".to_owned());
                 }
                 (_, TraceEvent::TransferAsked { .. } | TraceEvent::ChangeAsked { .. }) => {
                     let text = format!("{node} is {}", asked(record).unwrap_or_default());
-                    self.tell_of(weight, place, "", (Topic::Start, text));
+                    self.tell_of(priority, place, "", (Topic::Start, text));
                 }
                 _ => continue,
             }

@@ -2,6 +2,7 @@
 
 use crate::recording::tape::left;
 use crate::why::format::{end, ordinal};
+use crate::why::priority::Priority;
 use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
@@ -42,7 +43,7 @@ impl Slice<'_> {
                     end(self.film.last(node, moment))
                 ),
             );
-            self.tell_of(180, sent, "§5.3", text);
+            self.tell_of(Priority::REPEATED_REJECTION, sent, "§5.3", text);
             if !wrong {
                 self.goes_back_no_further(node, leader, &places);
             }
@@ -99,7 +100,7 @@ impl Slice<'_> {
                 let text = format!("{text}; with `recover_wiped` it must resend its log after a rejection");
                 self.accuse_at(place, "§5.3", text);
             } else {
-                self.tell_of(182, place, "§5.3", text);
+                self.tell_of(Priority::REPEATED_APPEND, place, "§5.3", text);
             }
             let held = film.reel(node).first(0, |frame| frame.last_index >= index);
             return held.into_iter().for_each(|moment| self.ask(Claim::Lost(node, index, moment)));
@@ -109,7 +110,7 @@ impl Slice<'_> {
                  instead of lowering nextIndex"
         );
         match self.unacked_match(leader, node) {
-            true => self.tell_of(182, again, "§5.3", text),
+            true => self.tell_of(Priority::REPEATED_APPEND, again, "§5.3", text),
             false => self.accuse_at(again, "§5.3", text),
         }
     }

@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::is_sent;
 use crate::why::format::{end, list, occasion, votes};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
@@ -39,7 +40,7 @@ impl Slice<'_> {
                 list(self.all().filter(|holder| holds(*holder, last)))
             ),
         );
-        self.tell(230, node, appended, "§6", text);
+        self.tell(Priority::REMOVAL_DEADLOCK, node, appended, "§6", text);
         self.steps_down(node, appended);
         let text = (
             Topic::End,
@@ -51,7 +52,7 @@ impl Slice<'_> {
                 end(film.last(node, last))
             ),
         );
-        self.tell(220, candidate, last, "§5.4.1", text);
+        self.tell(Priority::BLOCKED_CANDIDATE, candidate, last, "§5.4.1", text);
         self.starts_no_election(node, index, film.noted(appended), since);
         true
     }
@@ -76,11 +77,11 @@ impl Slice<'_> {
             return;
         };
         if record.what == What::Crashed {
-            return self.crash(225, place, None);
+            return self.crash(Priority::REMOVED_LEADER_EXIT, place, None);
         }
         let cause = film.tape().event(record.step).map(|(_, event)| occasion(event)).unwrap_or_default();
         let text = format!("{node} steps down to follower in term {}{cause}", record.term);
-        self.tell_of(225, place, "", text);
+        self.tell_of(Priority::REMOVED_LEADER_EXIT, place, "", text);
     }
 
     /// Orders logs by how up to date they are (§5.4.1).
@@ -115,7 +116,12 @@ impl Slice<'_> {
             }
             None => {
                 let text = format!("{node} starts no election from here on, {although}");
-                self.tell_of(230, since.max(appended.saturating_sub(1)), "thesis §4.2.2", text);
+                self.tell_of(
+                    Priority::REMOVAL_DEADLOCK,
+                    since.max(appended.saturating_sub(1)),
+                    "thesis §4.2.2",
+                    text,
+                );
             }
         }
     }

@@ -1,12 +1,10 @@
 //! Shows what the simulator itself did in the settle phase: it ends the faults, and its recovery check crashes nodes.
 
 use crate::why::format::list;
+use crate::why::priority::Priority;
 use crate::why::slice::Slice;
 use whitewater_check::observe::Role;
 use whitewater_sim::trace::{Record, What};
-
-/// The weight of these lines. Without them, a reader would take the crashes for faults of the scenario.
-const WEIGHT: u8 = 220;
 
 impl Slice<'_> {
     /// The position at which the settle phase began.
@@ -20,7 +18,12 @@ impl Slice<'_> {
         let until = self.film.tape().records().partition_point(|record| record.time <= time);
         let last = |node, what| self.last_record(node, what, 0, until);
         let up = self.all().filter(|node| last(*node, What::Started) > last(*node, What::Crashed));
-        self.tell_of(200, start, "§5.6", format!("fault injection ends (running: {})", list(up)));
+        self.tell_of(
+            Priority::FAULTS_END,
+            start,
+            "§5.6",
+            format!("fault injection ends (running: {})", list(up)),
+        );
     }
 
     /// Returns true if the recovery check caused the crash at this position.
@@ -64,7 +67,7 @@ impl Slice<'_> {
         for crash in self.recovery_crashes() {
             let restart = self.first_record(self.record(crash).node, What::Started, crash, usize::MAX);
             if restart.is_none() || self.was_leader(crash) {
-                self.crash(WEIGHT, crash, None);
+                self.crash(Priority::RECOVERY_CRASH, crash, None);
             }
         }
     }

@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::{arrived, is_granted, is_sent, left, receives};
 use crate::why::format::{end, list, message, millis, nodes, occasion, role};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
@@ -47,7 +48,7 @@ impl Slice<'_> {
                     frame.commit_index
                 ),
             );
-            self.tell(190, node, last, "§5.3", text);
+            self.tell(Priority::STALLED_LEADER, node, last, "§5.3", text);
             self.brings_nothing_through(node, last);
             self.followers(node, last);
             self.peers(node, last)
@@ -96,7 +97,7 @@ impl Slice<'_> {
             let (to, seconds) = (asked.peer, waits / 1_000_000_000);
             let text =
                 format!("{leader} still rejects requests {seconds}s into its leadership transfer to {to}");
-            self.tell_of(213, place, "thesis §3.10", text);
+            self.tell_of(Priority::ENDLESS_TRANSFER, place, "thesis §3.10", text);
             if let Some(timer) = self.overdue_timer(began, place) {
                 let text = format!(
                     "{leader} does not abort the transfer to {to} when its timer fires {} after the request; \
@@ -133,7 +134,7 @@ impl Slice<'_> {
             links.partitions().filter(|(_, partition)| partition.cut_links().any(|(_, to)| to == node));
         if let Some((place, _)) = cuts.last().filter(|_| plight.unheard != 0) {
             let text = format!("a partition blocks messages to {node} from {}", nodes(plight.unheard));
-            self.tell_of(210, place, "", text);
+            self.tell_of(Priority::LASTING_FAULT, place, "", text);
         }
         if plight.paused {
             self.since(own(What::Paused), format!("{node} is paused for the rest of the run"));
@@ -153,14 +154,14 @@ impl Slice<'_> {
         let halt = self.records(since, usize::MAX).rfind(|(_, record)| halts(record));
         if let Some((place, _)) = halt.filter(|_| !self.film.frame(node, last).up) {
             let crash = self.first_record(node, What::Crashed, place, usize::MAX).unwrap_or(place);
-            self.tell_of(210, crash, "", (Topic::Crash, format!("{node} halts")));
+            self.tell_of(Priority::LASTING_FAULT, crash, "", (Topic::Crash, format!("{node} halts")));
         }
     }
 
     /// Reports a condition that has lasted since the last matching record.
     fn since(&mut self, is: impl Fn(&Record) -> bool, text: String) {
         if let Some((place, _)) = self.records(0, usize::MAX).rfind(|(_, record)| is(record)) {
-            self.tell_of(210, place, "", text);
+            self.tell_of(Priority::LASTING_FAULT, place, "", text);
         }
     }
 
@@ -350,7 +351,7 @@ impl Slice<'_> {
             }
             let Some((place, record)) = sent else {
                 let text = format!("{leader} has sent no AppendEntries to {peer}; {state}");
-                self.tell(130, leader, last, "§5.3", text);
+                self.tell(Priority::STALLED_REPLICATION, leader, last, "§5.3", text);
                 continue;
             };
             // A leader may back off from a node that is down, or that has not yet read its earlier messages.
@@ -371,7 +372,7 @@ impl Slice<'_> {
                 continue;
             }
             let text = format!("{leader} sends its last {} to {peer}; {state}{answer}", message(record));
-            self.tell_of(130, place, "§5.3", text);
+            self.tell_of(Priority::STALLED_REPLICATION, place, "§5.3", text);
         }
     }
 
@@ -408,7 +409,12 @@ impl Slice<'_> {
         let crash = |record: &Record| record.node == node && record.what == What::Crashed;
         let crash = self.records(0, usize::MAX).rfind(|(_, record)| crash(record));
         if let Some((place, _)) = crash.filter(|(place, _)| !self.is_recovery_crash(*place)) {
-            self.tell_of(125, place, "", (Topic::Crash, format!("{node} crashes and never restarts")));
+            self.tell_of(
+                Priority::PERMANENT_CRASH,
+                place,
+                "",
+                (Topic::Crash, format!("{node} crashes and never restarts")),
+            );
         }
     }
 }

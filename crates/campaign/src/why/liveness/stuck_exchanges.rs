@@ -5,6 +5,7 @@ use crate::recording::Moment;
 use crate::recording::reel::Frame;
 use crate::recording::tape::{is_granted, is_sent, receives, sends};
 use crate::why::format::{end, message, nodes, occasion, votes};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use std::collections::BTreeMap;
@@ -157,7 +158,7 @@ impl Slice<'_> {
         let Some(first) = self.repeated(&refusals) else { return };
         if let Some((place, record)) = ended {
             self.tell_of(
-                210,
+                Priority::TRANSFER_END,
                 place,
                 "",
                 format!("{leader} reports the end of its transfer to {}", record.peer),

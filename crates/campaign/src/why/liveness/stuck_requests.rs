@@ -4,6 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::tape::receives;
 use crate::why::format::asked;
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::administered::Administered;
@@ -30,7 +31,7 @@ impl Slice<'_> {
     pub(in crate::why) fn admin_request(&mut self, place: usize) {
         let record = self.record(place);
         if let Some(asked) = asked(record) {
-            self.tell_of(215, place, "", (Topic::Start, format!("{} is {asked}", record.node)));
+            self.tell_of(Priority::REQUEST, place, "", (Topic::Start, format!("{} is {asked}", record.node)));
         }
     }
 

@@ -5,6 +5,7 @@ use crate::recording::Moment;
 use crate::recording::tape::{arrived, left};
 use crate::why::elections::Votes;
 use crate::why::format::{end, message, ordinal, role, votes, whom};
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::{Kind, Role};
@@ -62,7 +63,7 @@ impl Slice<'_> {
                     let nth = ordinal(times as u32);
                     let text =
                         (Topic::Vote, format!("{node} starts its {nth} election since {origin}{vain}"));
-                    self.tell_of(150, place, "§5.2", text);
+                    self.tell_of(Priority::FAILED_ELECTION, place, "§5.2", text);
                 }
                 None if self.is_outsider(node, last) => {}
                 None if self.told.iter().any(|told| told.line.broken && told.line.at.node == node) => {}
@@ -75,7 +76,7 @@ impl Slice<'_> {
                         true => format!("{node} has started no election since {origin}"),
                         false => self.non_voter(node, last),
                     };
-                    self.tell(150, node, last, "§5.2", (Topic::End, text));
+                    self.tell(Priority::FAILED_ELECTION, node, last, "§5.2", (Topic::End, text));
                 }
                 None => {}
             }
@@ -98,7 +99,7 @@ impl Slice<'_> {
         let Some((place, _)) = last else { return false };
         let (nth, origin) = (ordinal(steps.len() as u32), self.origin(since));
         let text = format!("{node} starts its {nth} pre-vote since {origin}; none led to an election");
-        self.tell_of(150, place, "thesis §9.6", text);
+        self.tell_of(Priority::FAILED_ELECTION, place, "thesis §9.6", text);
         true
     }
 
@@ -223,11 +224,13 @@ impl Slice<'_> {
                     let text = format!("{text}, although it has cast no other vote in term {term}; {ends}");
                     self.accuse_at(place, section, text);
                 }
-                Some(Reason::Log) => self.tell_of(140, place, "§5.4.1", format!("{text}: {ends}")),
+                Some(Reason::Log) => {
+                    self.tell_of(Priority::REFUSED_VOTE, place, "§5.4.1", format!("{text}: {ends}"))
+                }
                 Some(Reason::Vote(_)) if times == 1 => {}
                 Some(Reason::Vote(other)) => {
                     let text = format!("{text}: it voted for {} in term {term}", whom(voter, other));
-                    self.tell_of(140, place, "§5.2", text);
+                    self.tell_of(Priority::REFUSED_VOTE, place, "§5.2", text);
                 }
                 Some(Reason::Other) => {}
             }

@@ -2,6 +2,7 @@
 
 use crate::recording::Moment;
 use crate::why::format::{commas, nodes, shortfall};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
@@ -154,7 +155,13 @@ impl Slice<'_> {
              it has applied up to index {}",
             frame.last_applied
         );
-        self.tell(119, node, moment, "thesis §4.1", (Topic::Configuration, text.clone()));
+        self.tell(
+            Priority::SUPERSEDED_CONFIGURATION,
+            node,
+            moment,
+            "thesis §4.1",
+            (Topic::Configuration, text.clone()),
+        );
         // A design that adopts configurations when it applies them may lag by one entry. A second entry
         // proves that the first is committed.
         if let [.., (previous, committed), _] = all[..]
@@ -200,7 +207,13 @@ impl Slice<'_> {
                 self.accuse(node, moment, "thesis §4.1", (Topic::Log, text));
                 self.proposed(node, earlier, moment);
             }
-            None => self.tell(84, node, moment, "§6", (Topic::Log, text + " as leader")),
+            None => self.tell(
+                Priority::CONFIGURATION_ENTRY,
+                node,
+                moment,
+                "§6",
+                (Topic::Log, text + " as leader"),
+            ),
         }
     }
 }

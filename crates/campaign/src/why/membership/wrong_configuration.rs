@@ -2,6 +2,7 @@
 
 use crate::recording::Moment;
 use crate::recording::reel::Frame;
+use crate::why::priority::Priority;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
@@ -90,7 +91,7 @@ impl Slice<'_> {
         let taken = self.snapshot_origin(node, frame.covered, self.film.noted(since));
         match taken.filter(|_| self.is_from_snapshot(node, since)) {
             Some(taken) => {
-                self.tell_of(205, place, "§7", (Topic::Configuration, text));
+                self.tell_of(Priority::WRONG_CONFIGURATION, place, "§7", (Topic::Configuration, text));
                 let text = format!(
                     "{} takes a snapshot at index {} that yields {used}{instead}",
                     self.record(taken).node,

@@ -3,6 +3,7 @@
 
 use crate::recording::tape::{arrived, is_sent};
 use crate::why::format::{kind, occasion, role};
+use crate::why::priority::Priority;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
@@ -24,7 +25,7 @@ impl Slice<'_> {
         };
         let leader = self.record(asked).node;
         let served = (Topic::Read, format!("{text} after {leader}'s {}", kind(self.record(replied))));
-        self.tell_of(125, place, SECTION, served);
+        self.tell_of(Priority::SERVED_READ, place, SECTION, served);
         if self.all().all(|other| self.highest_commit(other, received) <= index) {
             let is_reported =
                 self.verdict.found().any(|it| it.property == Property::FreshReads && it.at.step == read.step);
@@ -41,7 +42,7 @@ impl Slice<'_> {
         self.ask(Claim::Led(leader, frame.term));
         let request =
             format!("{leader} receives {node}'s {} (commitIndex {commit})", kind(self.record(asked)));
-        self.tell_of(122, asked, "", (Topic::Start, request));
+        self.tell_of(Priority::READ_MESSAGE, asked, "", (Topic::Start, request));
         // Few systems report the index in the reply. The leader's commitIndex is then the best evidence.
         let required =
             Some(self.record(replied).event().log_index()).filter(|sent| *sent > 0).unwrap_or(commit);

@@ -3,6 +3,7 @@
 
 use crate::recording::tape::sends;
 use crate::why::format::{millis, whom};
+use crate::why::priority::Priority;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
@@ -28,12 +29,12 @@ impl Slice<'_> {
         self.timed = true;
         let read = self.record(place);
         let term = self.film.frame(read.node, self.film.before(place)).term;
-        self.tell_of(125, place, SECTION, with("with no quorum check (leases are on)"));
+        self.tell_of(Priority::SERVED_READ, place, SECTION, with("with no quorum check (leases are on)"));
         let transfer = self.records(0, place).rfind(|(_, record)| {
             (record.node, Term::from(record.term)) == (read.node, term) && sends(record, "TimeoutNow")
         });
         if let Some((sent, _)) = transfer {
-            self.timeout_now(122, sent);
+            self.timeout_now(Priority::READ_MESSAGE, sent);
             self.aborted_transfer(sent, place);
         }
         let Some((successor, next)) = self.successor(term, place) else { return };
@@ -52,7 +53,7 @@ impl Slice<'_> {
         }
         if self.film.leases() == Leases::Outrun {
             let rest = "with no quorum check; clock drift exceeds what its lease allows";
-            return self.tell_of(126, place, SECTION, with(rest));
+            return self.tell_of(Priority::LEASE_DRIFT, place, SECTION, with(rest));
         }
         let timeout = millis(self.film.patience());
         let limit = if is_expired { "before" } else { "early enough to allow for clock drift within" };
@@ -76,7 +77,7 @@ impl Slice<'_> {
             let text = format!(
                 "{node} aborts the transfer to {to}, but cannot know whether its TimeoutNow will still arrive"
             );
-            self.tell_of(124, place, SECTION, text);
+            self.tell_of(Priority::ABORTED_TRANSFER, place, SECTION, text);
         }
     }
 
@@ -100,6 +101,6 @@ impl Slice<'_> {
             millis(event.time.saturating_sub(heard.time)),
             heard.peer
         );
-        self.tell_of(120, vote, "", (Topic::Vote, text));
+        self.tell_of(Priority::ELECTION, vote, "", (Topic::Vote, text));
     }
 }

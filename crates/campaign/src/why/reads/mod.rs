@@ -7,6 +7,7 @@ mod stuck_read;
 
 use crate::recording::tape::arrived;
 use crate::why::format::{kind, message, millis, nodes, occasion, ordinal, shortfall, votes};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
@@ -67,7 +68,7 @@ impl Slice<'_> {
         let term = self.film.frame(node, before).term;
         let received = self.read_arrival(command, place);
         if self.record(received).step != step {
-            self.tell_of(104, received, "", format!("{node} receives read {command}"));
+            self.tell_of(Priority::READ_REQUEST, received, "", format!("{node} receives read {command}"));
         }
         self.configured.push((node, before));
         let known = self.film.frame(node, self.film.before(received)).commit_index;
@@ -96,12 +97,12 @@ impl Slice<'_> {
                 return self.accuse_at(place, "thesis §6.4", (Topic::Read, text));
             }
             if self.false_confirmations(renewed.unwrap_or(received), place, term) {
-                return self.tell_of(125, place, "", (Topic::Read, text));
+                return self.tell_of(Priority::SERVED_READ, place, "", (Topic::Read, text));
             }
             return self.unconfirmed(place, renewed, &text);
         }
         self.false_confirmations(received, place, term);
-        self.tell_of(125, place, "§8", (Topic::Read, text + " after a quorum check"));
+        self.tell_of(Priority::SERVED_READ, place, "§8", (Topic::Read, text + " after a quorum check"));
     }
 
     /// Returns true, and blames it, if a node in a later term confirmed the leader of `term`.
@@ -164,7 +165,7 @@ impl Slice<'_> {
             shortfall(members, heard),
             self.sourced(node, members, moment)
         );
-        self.tell_of(123, last.arrived, "", (Topic::Configuration, text));
+        self.tell_of(Priority::PARTIAL_READ_QUORUM, last.arrived, "", (Topic::Configuration, text));
     }
 
     /// Reports the newest quorum of replies that a leader had when it served the read that it `received`.
@@ -182,7 +183,7 @@ impl Slice<'_> {
                 "{node} receives {by}'s reply to a message sent in step {}, before the read arrived",
                 self.record(sent).step
             );
-            self.tell_of(122, arrived, "", (Topic::Start, text));
+            self.tell_of(Priority::READ_MESSAGE, arrived, "", (Topic::Start, text));
         }
         replies.sort_by_key(|reply| reply.requested.unwrap_or(reply.arrived));
         let mut counted = Vec::new();
@@ -208,7 +209,7 @@ impl Slice<'_> {
         if let Some(sent) = oldest.requested.filter(|sent| Some(step(*sent)) != requested.map(step)) {
             text += &format!("; {} answered one sent {} earlier", oldest.by, age(sent));
         }
-        self.tell_of(121, arrived, "", (Topic::Start, text));
+        self.tell_of(Priority::LAST_QUORUM_CONTACT, arrived, "", (Topic::Start, text));
         Some(oldest.requested.unwrap_or(oldest.arrived))
     }
 

@@ -2,6 +2,7 @@
 
 use crate::recording::tape::{is_sent, receives, sends};
 use crate::why::format::{kind, occasion};
+use crate::why::priority::Priority;
 use crate::why::quorums::Quorum;
 use crate::why::slice::{Slice, Topic};
 use whitewater_check::observe::Role;
@@ -23,7 +24,7 @@ impl Slice<'_> {
         else {
             return;
         };
-        self.tell_of(215, place, "", (Topic::Start, format!("{node} receives read {read}")));
+        self.tell_of(Priority::REQUEST, place, "", (Topic::Start, format!("{node} receives read {read}")));
         let leads = self.film.frame(node, self.film.before(place)).role == Role::Leader;
         let asked = if leads { Some(place) } else { self.forwarded(place, usize::MAX) };
         let Some(asked) = asked else {
@@ -85,7 +86,7 @@ impl Slice<'_> {
     fn unrepeated_round(&mut self, round: usize, asked: usize, what: &str) {
         let (tape, Record { node, step, .. }) = (self.film.tape(), *self.record(round));
         let text = format!("{node} sends a Heartbeat that no quorum has answered when {what} arrives");
-        self.tell_of(214, round, READ, text);
+        self.tell_of(Priority::REQUEST_OBSTACLE, round, READ, text);
         let mut later = self
             .records(asked, usize::MAX)
             .filter(|(_, record)| record.node == node)
