@@ -5,6 +5,9 @@
 use crate::property::Property;
 use std::fmt;
 
+const FNV_OFFSET_BASIS: u32 = 0x811c_9dc5;
+const FNV_PRIME: u32 = 0x0100_0193;
+
 /// The longest message that a cause quotes in full.
 const MAX_QUOTED: usize = 160;
 
@@ -30,8 +33,8 @@ impl Cause {
         let mut text = words.join(" ");
         if let Some((end, _)) = text.char_indices().nth(MAX_QUOTED) {
             // FNV-1a keeps long messages apart.
-            let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
-            text = format!("{}... {:08x}", &text[..end], text.bytes().fold(0x811c_9dc5, step));
+            let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
+            text = format!("{}... {:08x}", &text[..end], text.bytes().fold(FNV_OFFSET_BASIS, step));
         }
         Self::new(Property::Panicked, if text.is_empty() { "no message" } else { &text })
     }

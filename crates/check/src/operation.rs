@@ -125,6 +125,10 @@ impl fmt::Display for Operation {
     }
 }
 
+/// A value is shown as a command only if its client and serial number are below these limits.
+const LIKELY_CLIENTS: u32 = 1 << 16;
+const LIKELY_SERIALS: u64 = 1 << 24;
+
 /// A value as text: `0`, the command that wrote it, or 16 hexadecimal digits for the result of appends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shown(pub Value);
@@ -132,7 +136,8 @@ pub struct Shown(pub Value);
 impl fmt::Display for Shown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The result of an append can also be a valid command word, but mostly one with very large numbers.
-        let likely = |command: &Command| command.client() < 1 << 16 && command.serial() < 1 << 24;
+        let likely =
+            |command: &Command| command.client() < LIKELY_CLIENTS && command.serial() < LIKELY_SERIALS;
         match Command::from_word(self.0).filter(likely) {
             Some(command) => command.fmt(f),
             None if self.0 == 0 => f.write_str("0"),

@@ -50,6 +50,7 @@ pub struct Command(NonZeroU64);
 
 impl Command {
     const SERIAL_BITS: u32 = 40;
+    const CLIENT_BITS: u32 = u64::BITS - Self::SERIAL_BITS;
 
     /// The command for request number `serial` (from 1) of `client` (from 0).
     ///
@@ -58,7 +59,7 @@ impl Command {
     /// If the serial is 0, or if a number is too large for its field (2^24 clients, 2^40 serials).
     #[must_use]
     pub fn new(client: u32, serial: u64) -> Self {
-        assert!(client < 1 << 24, "client {client} is out of range");
+        assert!(client < 1 << Self::CLIENT_BITS, "client {client} is out of range");
         assert!(serial < 1 << Self::SERIAL_BITS, "serial {serial} is out of range");
         let packed = u64::from(client) << Self::SERIAL_BITS | serial;
         Self(NonZeroU64::new(packed).filter(|_| serial > 0).expect("serials count from 1"))

@@ -8,6 +8,9 @@ use core::fmt;
 
 use crate::types::{Index, NodeId};
 
+/// The nodes in one word of a [`NodeSet`].
+const WORD_BITS: u8 = u64::BITS as u8;
+
 /// A set of nodes.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -17,7 +20,7 @@ impl NodeSet {
     /// Returns true if the node is in the set.
     #[must_use]
     pub fn contains(&self, node: NodeId) -> bool {
-        self.0[usize::from(node.0 / 64)] >> (node.0 % 64) & 1 == 1
+        self.0[usize::from(node.0 / WORD_BITS)] >> (node.0 % WORD_BITS) & 1 == 1
     }
 
     /// The number of nodes.
@@ -38,7 +41,7 @@ impl NodeSet {
             let place = self.0.iter().position(|word| *word != 0)?;
             let bit = self.0[place].trailing_zeros() as usize;
             self.0[place] &= self.0[place] - 1;
-            u8::try_from(64 * place + bit).ok().map(NodeId)
+            u8::try_from(usize::from(WORD_BITS) * place + bit).ok().map(NodeId)
         })
     }
 
@@ -53,7 +56,9 @@ impl NodeSet {
 impl FromIterator<NodeId> for NodeSet {
     fn from_iter<T: IntoIterator<Item = NodeId>>(nodes: T) -> Self {
         let mut set = Self::default();
-        nodes.into_iter().for_each(|node| set.0[usize::from(node.0 / 64)] |= 1 << (node.0 % 64));
+        nodes
+            .into_iter()
+            .for_each(|node| set.0[usize::from(node.0 / WORD_BITS)] |= 1 << (node.0 % WORD_BITS));
         set
     }
 }

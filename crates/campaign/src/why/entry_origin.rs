@@ -11,6 +11,9 @@ use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_sim::trace::What;
 
+/// How many records before a crash are searched for the torn write that belongs to it.
+const TORN_WRITE_LOOKBACK: usize = 4;
+
 impl Slice<'_> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events bring entries from elsewhere")]
     pub(super) fn holds(&mut self, node: NodeId, index: Index, until: Moment) {
@@ -60,7 +63,8 @@ impl Slice<'_> {
             .rev()
             .take_while(|(_, record)| !(record.node == node && record.what == What::Started));
         let crash = before.find(|(_, record)| record.node == node && record.what == What::Crashed);
-        let torn = self.records(crash.map_or(place, |(crash, _)| crash.saturating_sub(4)), place);
+        let torn =
+            self.records(crash.map_or(place, |(crash, _)| crash.saturating_sub(TORN_WRITE_LOOKBACK)), place);
         let torn = torn.into_iter().any(|(_, record)| record.node == node && record.what == What::Torn);
         if film.stored(node, index, moment) != Some(held) {
             let why = if torn { "recovered from the torn record" } else { "which is not on its disk" };

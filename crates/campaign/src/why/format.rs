@@ -10,6 +10,8 @@ use whitewater_sim::administered::Administered;
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{Record, What};
 
+const NANOS_PER_MILLI: Nanos = 1_000_000;
+
 /// Joins items to a list such as `n1, n2 and n3`. Returns `none` for an empty list.
 pub(super) fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
     let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
@@ -91,7 +93,7 @@ pub(super) fn count(number: u64, one: &str, many: &str) -> String {
 
 /// A duration in whole milliseconds.
 pub(super) fn millis(nanos: Nanos) -> String {
-    format!("{}ms", nanos / 1_000_000)
+    format!("{}ms", nanos / NANOS_PER_MILLI)
 }
 
 /// The name of a role.

@@ -381,7 +381,7 @@ impl Checks {
             // A node that waits for its disk in the step in which it was elected was not seen as leader.
             let seen = &self.nodes.last[node.slot()].look;
             if look.role == Role::Leader && (seen.role, seen.term) == (look.role, look.term) {
-                let everybody = u64::MAX >> (64 - self.logs.len());
+                let everybody = u64::MAX >> (u64::BITS as usize - self.logs.len());
                 self.monotonicity.peers(at, look.term, everybody, replica, findings);
             }
             for &(other, other_replica) in &live[..i] {

@@ -7,6 +7,8 @@ use crate::operation::{Operation, Shown};
 use crate::types::{Command, Entry, Nanos};
 use std::fmt;
 
+const NANOS_PER_MILLI: Nanos = 1_000_000;
+
 impl fmt::Display for Evidence {
     #[expect(clippy::too_many_lines, reason = "one arm for each sentence, all in one place")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -352,7 +354,7 @@ struct Milliseconds(Nanos);
 
 impl fmt::Display for Milliseconds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = format!("{}.{:06}", self.0 / 1_000_000, self.0 % 1_000_000);
+        let text = format!("{}.{:06}", self.0 / NANOS_PER_MILLI, self.0 % NANOS_PER_MILLI);
         write!(f, "{}ms", text.trim_end_matches('0').trim_end_matches('.'))
     }
 }

@@ -15,7 +15,7 @@
 //! So there is one candidate order, and it is legal if any order is. `walk` executes it from the start to see whether
 //! it is legal. If it is not, the place where it fails is the furthest point that the judge reports.
 
-use super::{Call, Found, Impasse};
+use super::{CONTEXT_CALLS, Call, Found, Impasse};
 use crate::linearize::observed_values::Part;
 use crate::operation::Value;
 
@@ -151,7 +151,7 @@ fn walk(calls: &[Call], order: &[usize]) -> Found {
             let stuck = stuck(calls, &order[place..], first_answers[place]);
             // A call that was invoked too late is not among the stuck calls. Then it is the last one of `before`.
             let last = place + usize::from(!stuck.contains(&position));
-            let before = order[last.saturating_sub(4)..last].to_vec();
+            let before = order[last.saturating_sub(CONTEXT_CALLS)..last].to_vec();
             return Found::None(Impasse { stored, before, stuck });
         }
         stored = applied.stored;

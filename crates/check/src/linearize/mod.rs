@@ -33,6 +33,9 @@ pub use registers::without_appends;
 use crate::operation::{Operation, Value};
 use std::collections::BTreeMap;
 
+/// The max length of `before` in [`Judgement::Illegal`].
+const CONTEXT_CALLS: usize = 4;
+
 /// An operation as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call {

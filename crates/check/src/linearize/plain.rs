@@ -14,7 +14,7 @@
 //! - An unanswered call that changes nothing is left out.
 //! - An unanswered call is left out if a put overwrites its value at once.
 
-use super::{Call, Found, Impasse};
+use super::{CONTEXT_CALLS, Call, Found, Impasse};
 use crate::operation::{Operation, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -231,7 +231,7 @@ impl<'a> Search<'a> {
         if self.furthest.as_ref().is_some_and(|&(answered, _)| answered >= self.placed_answered) {
             return;
         }
-        let first = self.placed.len().saturating_sub(4);
+        let first = self.placed.len().saturating_sub(CONTEXT_CALLS);
         let before = self.placed[first..].iter().map(|placed| placed.position).collect();
         let mut stuck = Vec::new();
         let mut node = self.nodes[ANSWERED].after;
@@ -272,6 +272,7 @@ impl<'a> Search<'a> {
 /// A random word for each call. A set of calls is the exclusive or of the words of its members. Two different sets have
 /// the same word with a probability of 2^-128.
 fn mark(position: usize) -> u128 {
+    // SplitMix64, with one seed for each half of the word.
     let half = |seed: u64| {
         let mut word = (position as u64 ^ seed).wrapping_add(0x9e37_79b9_7f4a_7c15);
         word = (word ^ word >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);

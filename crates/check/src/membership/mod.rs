@@ -31,7 +31,7 @@ impl Membership {
     /// The first `count` nodes, all of which vote.
     #[must_use]
     pub fn of_first(count: u32) -> Self {
-        Self { voters: u64::MAX >> (64 - count), ..Self::default() }
+        Self { voters: u64::MAX >> (u64::BITS - count), ..Self::default() }
     }
 
     /// Returns true if a majority of the old voters is needed as well.

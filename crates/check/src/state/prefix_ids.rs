@@ -12,12 +12,17 @@ pub(crate) type Id = u64;
 /// The id of the empty prefix.
 const EMPTY: Id = 0x9e37_79b9_7f4a_7c15;
 
+// Arbitrary odd constants with well-mixed bits. The salts keep small inputs from making a factor 0 or 1.
+const PREFIX_SALT: u64 = 0xa076_1d64_78bd_642f;
+const TERM_SALT: u64 = 0xe703_7ed1_a0b4_28db;
+const FINAL_FACTOR: u64 = 0x8ebc_6af0_9c88_c6e3;
+
 /// The id of the prefix `before` with one more entry.
 #[inline]
 pub(crate) fn extended(before: Id, entry: Entry) -> Id {
     let command = entry.command.map_or(0, Command::word);
-    let with_term = fold(before ^ 0xa076_1d64_78bd_642f, entry.term ^ 0xe703_7ed1_a0b4_28db);
-    fold(with_term ^ command, 0x8ebc_6af0_9c88_c6e3)
+    let with_term = fold(before ^ PREFIX_SALT, entry.term ^ TERM_SALT);
+    fold(with_term ^ command, FINAL_FACTOR)
 }
 
 /// Multiplies to 128 bits and folds the product to 64 bits: every bit of the result depends on all bits of both

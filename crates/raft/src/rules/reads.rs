@@ -7,6 +7,9 @@ use crate::message::{Body, Extension};
 use crate::state::State;
 use crate::types::NodeId;
 
+/// Clock drift is given in percent.
+const PERCENT: u64 = 100;
+
 /// §6.4.1: a leader may have a lease that depends on this node, which no longer knows it. So the node waits until the
 /// lease must be over.
 #[must_use]
@@ -32,7 +35,7 @@ pub fn confirms<C>(view: &View<'_, C>, latest: u64) -> bool {
 /// the candidate that it has named is not ignored.
 #[must_use]
 pub fn lease_until(lease: &Lease) -> Time {
-    let length = lease.election_timeout_min.saturating_mul(100) / (100 + u64::from(lease.drift));
+    let length = lease.election_timeout_min.saturating_mul(PERCENT) / (PERCENT + u64::from(lease.drift));
     if lease.transferred { 0 } else { lease.asked_at.saturating_add(length) }
 }
 

@@ -17,6 +17,9 @@ use crate::service::storage::{Payload, Saved, SavedSnapshot, Storage, Update, ch
 use crate::service::{Raft, StateMachine, nanos};
 use crate::types::{Config, NodeId, Snapshot, Stored};
 
+/// Moves the node ID into the top byte of the seed, so that nodes with one seed draw different timeouts.
+const SEED_ID_SHIFT: u32 = u64::BITS - u8::BITS;
+
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The settings of a node. PreVote, CheckQuorum, ReadIndex and joint consensus are on by default.
@@ -140,7 +143,8 @@ impl Builder {
             entries_per_append: self.entries_per_message,
             snapshot_every: self.snapshot_every,
         };
-        let timers = Timers::new(now, heartbeat, &features, self.seed ^ u64::from(self.id.0) << 56);
+        let timers =
+            Timers::new(now, heartbeat, &features, self.seed ^ u64::from(self.id.0) << SEED_ID_SHIFT);
         let snapshots = Snapshots::new(self.chunk_bytes, stored.snapshot, snapshot);
         let mut driver = Driver::new(self.id, storage, state_machine, timers, snapshots);
         // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.

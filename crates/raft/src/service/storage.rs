@@ -9,6 +9,9 @@ use crate::members::{Members, NodeSet};
 use crate::service::error::{BoxError, Error};
 use crate::types::{Entry, HardState, Index, NodeId, Term};
 
+const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+const FNV_PRIME: u64 = 0x0100_0000_01b3;
+
 /// The content of a log entry that is not a no-op.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -127,8 +130,8 @@ impl SavedSnapshot {
 
 /// 64-bit FNV-1a.
 pub(super) fn checksum<'a>(data: impl IntoIterator<Item = &'a u8>) -> u64 {
-    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    data.into_iter().fold(0xcbf2_9ce4_8422_2325, mix)
+    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(FNV_PRIME);
+    data.into_iter().fold(FNV_OFFSET_BASIS, mix)
 }
 
 /// The stored state of a node. To build one, start with the default and assign its fields.

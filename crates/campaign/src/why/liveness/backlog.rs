@@ -9,6 +9,10 @@ use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::What;
 
+/// The trend of a follower is not reported if the leader appended nothing for more than 1/`IDLE_DIVISOR` of
+/// the period.
+const IDLE_DIVISOR: u64 = 4;
+
 impl Slice<'_> {
     /// Since when a node has had events waiting without a break, if that is longer than an election timeout.
     pub(in crate::why) fn backlogged_since(&self, node: NodeId, now: Moment) -> Option<Moment> {
@@ -92,8 +96,11 @@ impl Slice<'_> {
         }
         // Once the clients have stopped, even a slow follower gains on the leader.
         let idle = film.reel(leader).since(to, |it| it.last_index == last(leader, to)).unwrap_or(to);
-        let trend =
-            if self.elapsed(idle, to) > self.elapsed(from, to) / 4 { "" } else { " and falling back" };
+        let trend = if self.elapsed(idle, to) > self.elapsed(from, to) / IDLE_DIVISOR {
+            ""
+        } else {
+            " and falling back"
+        };
         let text = format!(
             "{follower} is {} behind {leader}{trend}: in {} it gained {} from {batches} AppendEntries \
              of at most {}, while {leader} appended {}",

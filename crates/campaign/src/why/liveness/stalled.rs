@@ -14,6 +14,8 @@ use whitewater_sim::decoded::{LinkState, TraceEvent};
 use whitewater_sim::trace::{DiskState, Record, What};
 use whitewater_sim::words::Transferred;
 
+const NANOS_PER_SECOND: Nanos = 1_000_000_000;
+
 /// A transfer of leadership has failed, and an election is long past, after this many of the shortest election timeouts.
 const PATIENCE: Nanos = 20;
 
@@ -94,7 +96,7 @@ impl Slice<'_> {
         let Some(&(began, asked)) = requests.iter().find(|request| !is_replaced(request)) else { return };
         let waits = refused.time - asked.time;
         if waits > PATIENCE * self.film.patience() {
-            let (to, seconds) = (asked.peer, waits / 1_000_000_000);
+            let (to, seconds) = (asked.peer, waits / NANOS_PER_SECOND);
             let text =
                 format!("{leader} still rejects requests {seconds}s into its leadership transfer to {to}");
             self.tell_of(Priority::ENDLESS_TRANSFER, place, "thesis §3.10", text);

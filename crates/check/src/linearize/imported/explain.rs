@@ -8,6 +8,9 @@ use super::{Action, Op, Text, sweep};
 use crate::linearize::Call;
 use crate::linearize::contradiction::{is_illegal, needed, until, weakened};
 
+/// The factor by which each tried suffix of the history is longer than the one before.
+const SUFFIX_GROWTH: usize = 4;
+
 /// One trial may use this fraction of the budget, so that a hard one does not end the shrinking.
 const TRIAL_SHARE: u64 = 8;
 
@@ -42,7 +45,7 @@ pub(super) fn core(initial: Text<'_>, ops: &[Op<'_>], offender: usize, budget: u
     let mut all: Vec<usize> = (0..ops.len()).filter(|&position| ops[position].deadline() <= end).collect();
     all.sort_by_key(|&position| ops[position].completed);
     // The cause is usually recent, so try short suffixes first.
-    let lengths = std::iter::successors(Some(1), |length| Some(length * 4));
+    let lengths = std::iter::successors(Some(1), |length| Some(length * SUFFIX_GROWTH));
     let suffixes = lengths.take_while(|&length| length < all.len()).map(|length| &all[all.len() - length..]);
     let anchored = suffixes.clone().filter_map(|suffix| from_first_write(ops, suffix));
     let found = anchored.chain(suffixes.map(<[usize]>::to_vec)).find(|kept| suffice(kept) == Some(true));

@@ -10,6 +10,14 @@ use std::collections::BTreeMap;
 /// The units of work in a step. One unit is about one comparison of two small sets.
 pub(super) const STEP: usize = 32;
 
+/// The fixed cost, in units, of creating or looking up one partial linearization.
+pub(super) const VISIT_COST: usize = STEP / 4;
+
+/// The words of a set that one unit of work compares.
+const WORDS_PER_UNIT: usize = 8;
+
+const WORD_BITS: usize = u64::BITS as usize;
+
 /// Limits the constraints of one frontier to 128 MiB.
 const WORDS_MAX: usize = 1 << 24;
 
@@ -37,19 +45,19 @@ pub(super) struct Constraints(Box<[u64]>);
 
 impl Constraints {
     pub(super) fn none(bits: usize) -> Self {
-        Self(vec![0; bits.div_ceil(64)].into())
+        Self(vec![0; bits.div_ceil(WORD_BITS)].into())
     }
 
     pub(super) fn has(&self, bit: usize) -> bool {
-        self.0[bit / 64] >> (bit % 64) & 1 == 1
+        self.0[bit / WORD_BITS] >> (bit % WORD_BITS) & 1 == 1
     }
 
     pub(super) fn add(&mut self, bit: usize) {
-        self.0[bit / 64] |= 1 << (bit % 64);
+        self.0[bit / WORD_BITS] |= 1 << (bit % WORD_BITS);
     }
 
     pub(super) fn remove(&mut self, bit: usize) {
-        self.0[bit / 64] &= !(1 << (bit % 64));
+        self.0[bit / WORD_BITS] &= !(1 << (bit % WORD_BITS));
     }
 
     fn count(&self) -> u32 {
@@ -101,7 +109,7 @@ impl Frontier {
         limits: &mut Limits<'_>,
     ) -> Result<Option<&Constraints>, Undecided> {
         let known = self.by_state.entry(state).or_default();
-        limits.budget.spend(STEP / 4 + (known.len() + 1) * new.0.len().div_ceil(8))?;
+        limits.budget.spend(VISIT_COST + (known.len() + 1) * new.0.len().div_ceil(WORDS_PER_UNIT))?;
         if known.iter().any(|old| old.is_subset(new)) {
             return Ok(None);
         }

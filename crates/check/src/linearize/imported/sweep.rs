@@ -8,10 +8,13 @@
 //! - After a write, no write or blind append in flight is owed: it may have been overwritten unobserved.
 //! - Of equal operations, the one with the earliest deadline goes first.
 
-use super::frontier::{Budget, Constraints, Frontier, Limits, Overflow, STEP};
+use super::frontier::{Budget, Constraints, Frontier, Limits, Overflow, STEP, VISIT_COST};
 use super::states::{State, States, Transition, relevant};
 use super::{Action, Op, Text, Undecided};
 use std::collections::{BTreeMap, VecDeque};
+
+/// The factor by which the frontier widens after an inconclusive sweep.
+const WIDTH_GROWTH: usize = 4;
 
 /// The position of an operation at whose completion the history is not linearizable, if there is one.
 /// Approximates from both sides with a growing width until one side is certain.
@@ -31,7 +34,7 @@ pub(super) fn offender(
                 return Ok(offender);
             }
         }
-        width *= 4;
+        width *= WIDTH_GROWTH;
     }
 }
 
@@ -189,7 +192,7 @@ impl<'a> Sweep<'a> {
                 let state = self.states.at(state, time);
                 let (owed, optional) = group.candidates(&before);
                 for entry in owed.into_iter().chain(optional.filter(|_| state != State::Unobserved)) {
-                    limits.budget.spend(STEP / 4 + self.open.len() / 2)?;
+                    limits.budget.spend(VISIT_COST + self.open.len() / 2)?;
                     let is_due = was_owed || entry.position == target.position;
                     round.visit(target, state, self.linearize(entry, state, &before), is_due, limits)?;
                 }
