@@ -3,6 +3,7 @@
 //! The facts of a finding are sentences. They are created only when a violation is found. [`Findings::evidence`]
 //! returns the same facts as values.
 
+mod cause_names;
 mod sentence;
 pub mod statement;
 mod triage;

@@ -3,6 +3,7 @@
 //! Every violation of an invariant is examined, not only the first, so a known one cannot hide a later one.
 
 use crate::cause::Cause;
+use crate::finding::cause_names::cause_name;
 use crate::finding::statement::{Changed, Evidence, Statement};
 use crate::observe::Kind;
 use crate::property::{Class, Property};
@@ -124,12 +125,11 @@ fn shape(evidence: &Evidence) -> Shape {
     (discriminant(&evidence.says), qualifier)
 }
 
-/// The name of the variant, which is public API and so, unlike the statement's sentence, does not change.
+/// The name of a statement in a cause, with its qualifier if it has one.
 fn name(evidence: &Evidence) -> String {
-    let variant: String =
-        format!("{:?}", evidence.says).chars().take_while(char::is_ascii_alphanumeric).collect();
+    let variant = cause_name(&evidence.says);
     match shape(evidence) {
-        (_, "") => variant,
+        (_, "") => variant.to_owned(),
         (_, qualifier) => format!("{variant}({qualifier})"),
     }
 }
@@ -137,6 +137,8 @@ fn name(evidence: &Evidence) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observe::Role;
+    use crate::types::NodeId;
     use Property::{LogMatching, Monotonicity, TermsGoUp};
 
     /// Violates two invariants and then Log Matching. Returns the last cause, and whether it is known.
@@ -147,6 +149,21 @@ mod tests {
         let [.., is_known] =
             [Monotonicity, TermsGoUp, LogMatching].map(|it| triage.record(it, at, &evidence));
         (triage.causes().last().unwrap().text().to_owned(), is_known)
+    }
+
+    #[test]
+    fn qualifiers_keep_their_released_spelling() {
+        let (role, to) = (Role::Follower, NodeId(0));
+        for (says, expected) in [
+            (Statement::Sent { kind: Kind::RequestVote, term: 1, to }, "Sent(RequestVote)"),
+            (Statement::Changed(Changed::Term { from: 1, to: 2 }), "Changed(term)"),
+            (Statement::Changed(Changed::Role { from: role, to: role }), "Changed(role)"),
+            (Statement::Changed(Changed::Log { last: 1 }), "Changed(log)"),
+            (Statement::Changed(Changed::HardState { term: 1, vote: None }), "Changed(hard state)"),
+            (Statement::Changed(Changed::ElectionTimer), "Changed(election timer)"),
+        ] {
+            assert_eq!(name(&Evidence::new(At::default(), says)), expected);
+        }
     }
 
     #[test]
