@@ -60,10 +60,10 @@
 
 pub mod checks;
 pub mod exemptions;
-#[doc(hidden)]
-pub mod exercised;
 pub mod finding;
 pub mod history;
+#[doc(hidden)]
+pub mod internal;
 pub mod linearize;
 pub mod markers;
 pub mod membership;

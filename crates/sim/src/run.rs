@@ -22,8 +22,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use whitewater_check::exemptions::{Cause, Exemptions};
-use whitewater_check::exercised::{Check, Exercised};
 use whitewater_check::finding::{Finding, Findings};
+use whitewater_check::internal::exercised::{Check, Exercised};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 

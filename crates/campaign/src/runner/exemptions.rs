@@ -4,7 +4,7 @@ use crate::jobs::batch::Batch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use whitewater_check::exemptions::{Cause, Exemptions, Source, Waiver};
-use whitewater_check::exercised::Exercised;
+use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_sim::run::Runner;
 use whitewater_sim::scenario::Scenario;

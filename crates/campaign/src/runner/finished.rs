@@ -4,7 +4,7 @@ use crate::runner::determinism::Difference;
 use crate::runner::exemptions::CauseLog;
 use crate::runner::summary::Summary;
 use whitewater_check::exemptions::Cause;
-use whitewater_check::exercised::Exercised;
+use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::internal::memory;

@@ -5,9 +5,9 @@
 //! peer. After a step it checks only the peers that sent or received a message in this step. The audit checks all of
 //! them.
 
-use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::Check;
 use crate::observe::{Observation, Observe, Role};
 use crate::property::Property;
 use crate::state::observations::Seen;

@@ -8,9 +8,9 @@
 //! the id of the disk's log when the message is sent, and compares it at the end of the step.
 
 use crate::checkers::one_vote_a_term;
-use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::Check;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
 use crate::state::logs::Log;

@@ -8,8 +8,8 @@
 
 use crate::checkers::commit_durability::holders;
 use crate::checks::Checks;
-use crate::exercised::Check;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::Check;
 use crate::membership::Membership;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;

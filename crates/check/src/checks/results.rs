@@ -3,9 +3,9 @@
 use crate::checkers::linearizability::call;
 use crate::checkers::state_machine_safety::Applied;
 use crate::checks::{Checks, FirstApplied};
-use crate::exercised::{Check, Exercised};
 use crate::finding::Findings;
 use crate::history::History;
+use crate::internal::exercised::{Check, Exercised};
 use crate::linearize::{Judgement, judge};
 use crate::markers::Markers;
 use crate::operation::Operation;

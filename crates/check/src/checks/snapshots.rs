@@ -7,8 +7,8 @@
 
 use crate::checkers::snapshots::Chunk;
 use crate::checks::Checks;
-use crate::exercised::Check;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::Check;
 use crate::observe::Observe;
 use crate::property::Property;
 use crate::state::logs::Change;

@@ -9,9 +9,9 @@ pub mod statement;
 mod triage;
 
 use crate::cause::Cause;
-use crate::exercised::{Check, Exercised};
 use crate::finding::statement::Evidence;
 use crate::finding::triage::Triage;
+use crate::internal::exercised::{Check, Exercised};
 use crate::property::{Class, Property};
 use crate::types::At;
 

@@ -29,7 +29,7 @@ use whitewater_campaign::summary::{Expectation, Found, Limit, Summary, Totals};
 use whitewater_campaign::trail::known;
 use whitewater_campaign::twice::Difference;
 use whitewater_campaign::why::Story;
-use whitewater_check::exercised::Exercised;
+use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
 use whitewater_sim::administered::{Orders, Outcomes};

@@ -1,7 +1,7 @@
 //! The checks that need input from the system under test: which features they belong to, and what to report so that
 //! they run.
 
-use whitewater_check::exercised::{Check, Exercised};
+use whitewater_check::internal::exercised::{Check, Exercised};
 
 /// An optional feature of a Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

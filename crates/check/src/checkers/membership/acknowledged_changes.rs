@@ -2,9 +2,9 @@
 
 use crate::checkers::commit_durability::holders;
 use crate::checkers::membership::configuration_use::Lineage;
-use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::Check;
 use crate::membership::Membership;
 use crate::property::Property;
 use crate::state::commits::Commits;

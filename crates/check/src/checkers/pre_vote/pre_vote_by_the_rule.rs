@@ -6,9 +6,9 @@
 //! latest log with which the node has ever asked. `stays_with_leader` knows which nodes hear a leader.
 
 use crate::checkers::stays_with_leader::StaysWithLeader;
-use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::Check;
 use crate::observe::{MessageInfo, Observation, Observe};
 use crate::property::Property;
 use crate::types::{At, Index, NodeId, Term};

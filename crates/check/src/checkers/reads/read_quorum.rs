@@ -5,10 +5,10 @@
 //! is a confirmation, and any message from the leader binds a peer for the min election timeout, or until
 //! that peer votes in a later term. A follower or learner needs the same confirmations, relayed by any nodes.
 
-use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::history::Recorded;
+use crate::internal::exercised::Check;
 use crate::membership::Membership;
 use crate::property::Property;
 use crate::state::quorums::Quorums;

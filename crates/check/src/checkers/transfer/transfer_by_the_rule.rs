@@ -4,9 +4,9 @@
 //! The order is a message called `TimeoutNow`. The checker reads what the leader itself knows about the node, so a system
 //! that does not show its progress is not judged.
 
-use crate::exercised::Check;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
+use crate::internal::exercised::Check;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::property::Property;
 use crate::types::{At, NodeId, Term};

@@ -7,7 +7,7 @@ use crate::input::overrides::Values;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
-use whitewater_check::exercised::Exercised;
+use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_report::internal::basic_gaps;
 use whitewater_report::words::grouped;

@@ -3,7 +3,7 @@
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::checks::{BASIC, FEATURES, Feature, not_run};
 use whitewater_campaign::shard::Shard;
-use whitewater_check::exercised::Check;
+use whitewater_check::internal::exercised::Check;
 use whitewater_check::property::Property;
 
 /// The properties that are observed only with an optional feature. The feature's own line covers them.

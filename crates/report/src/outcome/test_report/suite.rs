@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
-use whitewater_check::exercised::Check;
+use whitewater_check::internal::exercised::Check;
 use whitewater_check::markers::Marker;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::internal::ExpectationKind;
