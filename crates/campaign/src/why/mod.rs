@@ -52,13 +52,13 @@ mod replication_state;
 mod reported;
 mod roots;
 mod selection;
+pub(crate) mod single_run;
 mod slice;
 mod snapshots;
 mod terms;
 mod transfer;
 
-#[doc(hidden)]
-pub use crate::why::liveness::expectations::judge_alone;
+pub(crate) use crate::why::liveness::expectations::judge_alone;
 
 use crate::jobs::batch::Batch;
 use crate::recording::{Film, film};
@@ -125,21 +125,6 @@ pub fn told(
     settings: &Settings,
 ) -> Result<(Verdict, Story), Unsupported> {
     explain(runner, plan, settings, |_| ())
-}
-
-/// Like [`told`], but judges the run as the only one of its scenario; see [`judge_alone`].
-///
-/// # Errors
-///
-/// Returns an error if the system cannot run the plan.
-#[doc(hidden)]
-pub fn explain_alone(
-    runner: &mut dyn Runner,
-    plan: Plan,
-    settings: &Settings,
-    judges_sometimes: bool,
-) -> Result<(Verdict, Story), Unsupported> {
-    explain(runner, plan, settings, |verdict| judge_alone(verdict, judges_sometimes))
 }
 
 fn explain(

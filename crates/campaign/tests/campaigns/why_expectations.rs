@@ -1,7 +1,7 @@
 //! Explanations of unmet expectations, and of what the recovery check did.
 
 use crate::why::{assert_consistent, made_up, text};
-use whitewater_campaign::why::explain_alone;
+use whitewater_campaign::internal::explain_alone;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
 use whitewater_systems::SYSTEMS;

@@ -24,8 +24,7 @@ type Period = (usize, usize);
 
 /// Judges the expectations that apply to all seeds together as if this run were the only one, like `run` with one
 /// seed. A `sometimes` counts only with `judges_sometimes`.
-#[doc(hidden)]
-pub fn judge_alone(verdict: &mut Verdict, judges_sometimes: bool) {
+pub(crate) fn judge_alone(verdict: &mut Verdict, judges_sometimes: bool) {
     for expected in &mut verdict.expected {
         expected.over_seeds &= !judges_sometimes && measure_of(&expected.what).is_none();
     }
