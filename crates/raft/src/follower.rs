@@ -112,6 +112,8 @@ impl<C: Clone> Node<C> {
         entries: &[Entry<C>],
     ) -> Option<Index> {
         let splice = (self.rules.splice)(&self.view(from, message))?;
+        #[cfg(debug_assertions)]
+        self.invariants.note_splice(splice.from, self.state.commit_index);
         self.state.log.splice(splice.from, &entries[splice.skip..], splice.keep_tail);
         Some(splice.from)
     }

@@ -29,6 +29,9 @@ impl<C: Hash> Hash for Node<C> {
             window: _,
             snapshot_every: _,
             features: _,
+            // Only observes the node.
+            #[cfg(debug_assertions)]
+                invariants: _,
         } = self;
         (state, disk, contact, pre_votes, transfer, reads, pieces, history, all_vote, own_slot).hash(hasher);
         if let Some(round) = promotion {

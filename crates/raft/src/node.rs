@@ -12,6 +12,8 @@ use crate::catch_up::Pieces;
 use crate::disk::Disk;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::features::{Contact, Features, PromotionRound, Reads, Time, Transfer};
+#[cfg(debug_assertions)]
+use crate::invariants::Invariants;
 use crate::log::Log;
 use crate::members::{History, Members};
 use crate::message::{Body, Extension, Message};
@@ -46,6 +48,8 @@ pub struct Node<C> {
     pub(crate) history: History,
     /// Whether all nodes that this one knows vote, and a majority of them decides.
     pub(crate) all_vote: bool,
+    #[cfg(debug_assertions)]
+    pub(crate) invariants: Invariants,
 }
 
 impl<C: Clone> Node<C> {
@@ -113,6 +117,8 @@ impl<C: Clone> Node<C> {
         let contact =
             Contact { leader: (rules.heard_before)(&features).then_some(now), ..Contact::default() };
         let mut node = Self {
+            #[cfg(debug_assertions)]
+            invariants: Invariants::new(&state, &rules),
             state,
             rules,
             feature_rules: FeatureRules::THESIS,
@@ -146,6 +152,8 @@ impl<C: Clone> Node<C> {
 
     /// Replaces the table of rules while the node runs.
     pub fn set_rules(&mut self, rules: Rules<C>) {
+        #[cfg(debug_assertions)]
+        self.invariants.note_rules(&rules);
         self.rules = rules;
     }
 
@@ -171,6 +179,7 @@ impl<C: Clone> Node<C> {
             Role::Follower | Role::Candidate => self.campaign(false, out),
             Role::Leader => {}
         }
+        self.check_invariants();
     }
 
     /// The heartbeat timer has run out. Only a leader has this timer; other nodes ignore it.
@@ -186,6 +195,7 @@ impl<C: Clone> Node<C> {
             }
             Role::Follower | Role::Candidate => {}
         }
+        self.check_invariants();
     }
 
     /// A message has arrived. The node ignores messages that are not from another voter, and replies that are out of
@@ -228,6 +238,7 @@ impl<C: Clone> Node<C> {
             self.continue_change(out);
         }
         self.make_room(out);
+        self.check_invariants();
     }
 
     /// §6: a node also answers nodes that are not in its configuration. They may be in a later one.
@@ -277,13 +288,15 @@ impl<C: Clone> Node<C> {
         if self.features.check_quorum && self.state.role == Role::Leader {
             self.steps_down_unheard(out);
         }
-        match self.state.role {
+        let result = match self.state.role {
             Role::Leader => match self.transfer {
                 None => Ok(self.propose(command, out)),
                 Some(Transfer { to, .. }) => Err(Refused::NotLeader { hint: Some(to) }),
             },
             Role::Follower | Role::Candidate => Err(Refused::NotLeader { hint: self.state.leader }),
-        }
+        };
+        self.check_invariants();
+        result
     }
 
     /// The oldest pending [`Effects::sync_async`] is done: the entries up to `up_to` are durable.
@@ -296,6 +309,7 @@ impl<C: Clone> Node<C> {
             }
             self.make_room(out);
         }
+        self.check_invariants();
     }
 
     /// §7: takes a snapshot of all applied entries now, however few they are. Does nothing if there are none after the last
@@ -304,6 +318,7 @@ impl<C: Clone> Node<C> {
         if self.state.last_applied > self.state.log.snapshot().last_index {
             self.take_snapshot(out);
         }
+        self.check_invariants();
     }
 
     /// §5.1: becomes a follower in `term`, or stays one. `leader` is the leader of the term, if it is known. A leader
@@ -407,6 +422,13 @@ impl<C: Clone> Node<C> {
         (self.state.last_applied, self.state.commit_index) =
             (last_index, self.state.commit_index.max(last_index));
         out.write(Record { hard_state: None, snapshot: Some(snapshot), suffix: None });
+    }
+
+    /// Asserts the node's invariants at the end of a step. Does nothing in a release build.
+    #[inline(always)]
+    pub(crate) fn check_invariants(&mut self) {
+        #[cfg(debug_assertions)]
+        self.invariants.check(&self.state, &self.disk);
     }
 
     pub(crate) fn view<'a>(&'a self, from: NodeId, message: &'a Message<'a, C>) -> View<'a, C> {

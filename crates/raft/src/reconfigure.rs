@@ -82,6 +82,7 @@ impl<C: Clone> Node<C> {
         let index =
             self.append_members(Members { voters, outgoing, learners }, out).ok_or(Unchanged::Impossible)?;
         self.continue_change(out);
+        self.check_invariants();
         Ok(index)
     }
 

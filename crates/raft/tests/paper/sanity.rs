@@ -115,3 +115,11 @@ fn voters_may_be_named_in_any_order_and_twice() {
     server.receive(3, vote(1, true));
     assert_eq!(server.node.role(), Role::Leader);
 }
+
+/// The node recognises the paper's rules by function addresses, which must also work from another crate.
+#[test]
+#[cfg(debug_assertions)]
+fn invariant_checks_are_on_under_the_papers_rules() {
+    let leader = Server::leader(3, &[1]);
+    assert!(format!("{:?}", leader.node).contains("Invariants { is_enabled: true"));
+}

@@ -1,0 +1,234 @@
+//! The node's own invariants, which debug builds assert at the end of every step that can change them.
+//!
+//! They follow from the paper's rules alone, so no message, stored state or report of the driver can break them,
+//! and a failed assertion is a bug in this crate. There are two exceptions. Each ends the checks until the node
+//! restarts, because its effects on the state last:
+//!
+//! - The node is given a table with a replaced rule. Planted bugs break the invariants on purpose.
+//! - A leader overwrites a committed entry, so the log may end before the commit index. That takes a fault outside
+//!   Raft's model, such as a wiped disk, a forged message or a bug on another node.
+//!
+//! No invariant depends on `FeatureRules`, which affect only reads, pre-votes and when changes and snapshots end.
+
+use crate::disk::Disk;
+use crate::rules::Rules;
+use crate::state::State;
+use crate::types::{HardState, Index, Role};
+
+/// Whether the invariants apply, and the state at the last check.
+#[derive(Clone, Debug)]
+pub(crate) struct Invariants {
+    is_enabled: bool,
+    previous: Checkpoint,
+}
+
+/// The values that may move in only one direction.
+#[derive(Clone, Copy, Debug)]
+struct Checkpoint {
+    hard_state: HardState,
+    role: Role,
+    commit_index: Index,
+    last_index: Index,
+}
+
+impl Checkpoint {
+    fn of<C>(state: &State<C>) -> Self {
+        Self {
+            hard_state: state.hard_state(),
+            role: state.role,
+            commit_index: state.commit_index,
+            last_index: state.log.last_index(),
+        }
+    }
+}
+
+impl Invariants {
+    pub(crate) fn new<C>(state: &State<C>, rules: &Rules<C>) -> Self {
+        Self { is_enabled: follows_paper(rules), previous: Checkpoint::of(state) }
+    }
+
+    /// The node uses these rules from now on.
+    pub(crate) fn note_rules<C>(&mut self, rules: &Rules<C>) {
+        self.is_enabled = self.is_enabled && follows_paper(rules);
+    }
+
+    /// A leader replaces the node's entries from index `from` on.
+    pub(crate) fn note_splice(&mut self, from: Index, commit_index: Index) {
+        self.is_enabled &= from > commit_index;
+    }
+
+    /// Asserts the invariants at the end of a step.
+    pub(crate) fn check<C>(&mut self, state: &State<C>, disk: &Disk) {
+        if self.is_enabled {
+            let now = Checkpoint::of(state);
+            check_step(self.previous, now);
+            check_state(state, disk);
+            self.previous = now;
+        }
+    }
+}
+
+/// Compares function addresses. A function may have several, but that can only turn the checks off.
+fn follows_paper<C>(rules: &Rules<C>) -> bool {
+    // `service` replaces this rule, which only delays the node's first vote.
+    rules.replaced(&Rules::PAPER).all(|rule| rule == "heard_before")
+}
+
+fn check_state<C>(state: &State<C>, disk: &Disk) {
+    let State { commit_index, last_applied, .. } = *state;
+    let (snapshot, last_index) = (state.log.snapshot().last_index, state.log.last_index());
+    debug_assert!(snapshot <= last_applied, "snapshot index {snapshot} is above last_applied {last_applied}");
+    debug_assert!(
+        last_applied <= commit_index,
+        "last_applied {last_applied} is above commit_index {commit_index}"
+    );
+    debug_assert!(commit_index <= last_index, "commit_index {commit_index} is above last_index {last_index}");
+    debug_assert_eq!(state.hard_state(), disk.hard_state, "the term and vote were not persisted");
+    // Only a leader has progress for its peers.
+    for (peer, progress) in state.voters.iter().filter_map(|&peer| Some((peer, state.progress(peer)?))) {
+        let (matched, next) = (progress.match_index, progress.next_index);
+        debug_assert!(matched < next, "match_index {matched} of {peer} is not below next_index {next}");
+        debug_assert!(
+            matched <= last_index,
+            "match_index {matched} of {peer} is above last_index {last_index}"
+        );
+    }
+}
+
+fn check_step(before: Checkpoint, now: Checkpoint) {
+    let (old_term, term) = (before.hard_state.current_term, now.hard_state.current_term);
+    debug_assert!(old_term <= term, "the term decreased from {old_term} to {term}");
+    let (old, new) = (before.commit_index, now.commit_index);
+    debug_assert!(old <= new, "commit_index decreased from {old} to {new}");
+    // A vote and a leader's log are fixed only within a term.
+    if old_term != term {
+        return;
+    }
+    let (old, new) = (before.hard_state.voted_for, now.hard_state.voted_for);
+    debug_assert!(old.is_none() || old == new, "the vote in term {term} changed from {old:?} to {new:?}");
+    if before.role == Role::Leader {
+        let (old, new) = (before.last_index, now.last_index);
+        debug_assert!(old <= new, "the leader of term {term} truncated its log from {old} to {new}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+    use crate::effects::{Effects, Reason, Record, Timer};
+    use crate::message::{Body, Message};
+    use crate::node::Node;
+    use crate::types::{Config, Entry, NodeId, Snapshot, Stored, Term};
+
+    const PEER: NodeId = NodeId(1);
+
+    /// A driver that discards every effect.
+    struct Discard;
+
+    impl Effects<()> for Discard {
+        fn write(&mut self, _: Record<'_, ()>) {}
+        fn sync(&mut self) {}
+        fn sync_async(&mut self, _: Index) {}
+        fn send(&mut self, _: NodeId, _: Message<'_, ()>) {}
+        fn set_timer(&mut self, _: Timer, _: Reason) {}
+        fn cancel_timer(&mut self, _: Timer) {}
+        fn apply(&mut self, _: Index, _: &[Entry<()>]) {}
+        fn snapshot(&mut self) -> u64 {
+            0
+        }
+        fn restore(&mut self, _: &Snapshot) {}
+        fn reply(&mut self, _: Index, (): &()) {}
+    }
+
+    /// Sends the node a log of `length` entries of `term`, all committed.
+    fn replicate(node: &mut Node<()>, term: Term, length: usize) {
+        let entries = &vec![Entry { term, command: None }; length];
+        let body = Body::AppendEntries {
+            prev_log_index: 0,
+            prev_log_term: 0,
+            entries,
+            leader_commit: length as Index,
+        };
+        node.receive(PEER, Message { term, body }, &mut Discard);
+    }
+
+    /// A follower in term 1 that has committed 2 entries.
+    fn follower(rules: Rules<()>) -> Node<()> {
+        let config = Config {
+            id: NodeId(0),
+            voters: vec![NodeId(0), PEER],
+            entries_per_append: 8,
+            snapshot_every: 100,
+        };
+        let mut node = Node::start(config, rules, Stored::default(), &mut Discard);
+        replicate(&mut node, 1, 2);
+        node
+    }
+
+    /// The leader of term 2, whose no-op at index 3 is not committed.
+    fn leader() -> Node<()> {
+        let mut node = follower(Rules::PAPER);
+        node.election_timeout(&mut Discard);
+        node.receive(PEER, Message { term: 2, body: Body::RequestVoteReply { granted: true } }, &mut Discard);
+        assert_eq!(node.role(), Role::Leader);
+        node
+    }
+
+    /// Corrupts the state, and runs a step that changes nothing.
+    fn step_after(mut node: Node<()>, corrupt: fn(&mut State<()>)) {
+        corrupt(&mut node.state);
+        node.durable(0, &mut Discard);
+    }
+
+    #[test]
+    #[should_panic(expected = "commit_index 3 is above last_index 2")]
+    fn commit_index_beyond_the_log_panics() {
+        step_after(follower(Rules::PAPER), |state| state.commit_index = 3);
+    }
+
+    #[test]
+    #[should_panic(expected = "the term decreased from 1 to 0")]
+    fn decreasing_term_panics() {
+        step_after(follower(Rules::PAPER), |state| state.current_term = 0);
+    }
+
+    #[test]
+    #[should_panic(expected = "the leader of term 2 truncated its log from 3 to 2")]
+    fn truncated_leader_log_panics() {
+        step_after(leader(), |state| state.log.truncate(2));
+    }
+
+    #[test]
+    #[should_panic(expected = "match_index 3 of n2 is not below next_index 3")]
+    fn match_index_at_next_index_panics() {
+        step_after(leader(), |state| state.progress[1].match_index = 3);
+    }
+
+    #[test]
+    #[should_panic(expected = "last_applied 3 is above commit_index 2")]
+    fn rules_of_the_service_keep_the_checks_on() {
+        step_after(follower(Rules { heard_before: |_| true, ..Rules::PAPER }), |state| {
+            state.last_applied = 3
+        });
+    }
+
+    #[test]
+    fn replaced_rule_ends_the_checks_even_after_it_is_restored() {
+        let planted = Rules { commits_by_counting: |_, _| true, ..Rules::PAPER };
+        for (at_start, later) in [(planted, Rules::PAPER), (Rules::PAPER, planted)] {
+            let mut node = follower(at_start);
+            node.set_rules(later);
+            node.set_rules(Rules::PAPER);
+            step_after(node, |state| state.commit_index = 3);
+        }
+    }
+
+    #[test]
+    fn leader_that_overwrites_committed_entries_causes_no_panic() {
+        let mut node = follower(Rules::PAPER);
+        replicate(&mut node, 2, 1);
+        assert_eq!((node.commit_index(), node.log().last_index()), (2, 1));
+    }
+}
