@@ -47,6 +47,7 @@ pub struct Features {
 }
 
 /// The confirmation from which a leader derives a lease (thesis §6.4.1).
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Lease {
     /// When the leader asked whether it still leads.

@@ -1,6 +1,22 @@
 //! The Raft consensus algorithm as a state machine: events go in, effects come out.
 //!
-//! **To build a service, start with [`service`].** The rest of this page describes the core underneath, [`Node`], which
+//! # Building a service
+//!
+//! **Start with [`service`].** It handles timers, the order of writes and snapshots. The crate's README has a complete
+//! example.
+//!
+//! | task | items |
+//! |---|---|
+//! | implement | [`StateMachine`](service::StateMachine), and [`Storage`](service::Storage) or use [`MemoryStorage`](service::MemoryStorage) |
+//! | start a node | [`Builder`](service::Builder), [`NodeId`] |
+//! | pass it messages, requests and the time | [`Raft`](service::Raft), [`Envelope`](service::Envelope) |
+//! | handle the results | [`Output`](service::Output), [`RequestId`](service::RequestId), [`Error`](service::Error) |
+//! | store its state | [`Update`](service::Update), [`Saved`](service::Saved), [`SavedSnapshot`](service::SavedSnapshot), [`LogEntry`](service::LogEntry), [`HardState`] |
+//! | inspect its configuration | [`Members`], [`NodeSet`] |
+//!
+//! # The sans-I/O node
+//!
+//! The rest of this page describes the core underneath, [`Node`], which
 //! leaves timers, the order of writes and the data of snapshots to its caller.
 //!
 //! A node has no clock, randomness, threads or I/O, and the crate is `#![no_std]`. The *driver* is the code around the
@@ -28,30 +44,30 @@
 //! # Where each part of the paper is
 //!
 //! Sections are those of the extended paper, "In Search of an Understandable Consensus Algorithm"; `thesis` is Ongaro's
-//! dissertation.
+//! dissertation. The modules `rules` and `quorum` are public only for Whitewater's planted bugs, so read them in the source.
 //!
 //! - **Figure 2, State.** [`State`] has every variable under its own name. The part that must survive a crash is
 //!   [`HardState`] and the [`Log`]. nextIndex and matchIndex are a [`Progress`] for each node.
 //! - **Figure 2, RPCs.** [`Body`] has the two requests and their two replies, and the request of figure 13.
-//! - **Figure 2, Rules.** [`Rules`] is a table of all decisions. [`Rules::PAPER`] holds the decisions of the paper,
+//! - **Figure 2, Rules.** `Rules` is a table of all decisions. `Rules::PAPER` holds the decisions of the paper,
 //!   each as a short function. The node calls the functions of its table and carries out what they return.
-//! - **§5.1, terms.** For every message, [`adopt_term`](rules::adopt_term) first decides whether its term is newer.
-//!   [`remembered_vote`](rules::remembered_vote) decides whether the node keeps its vote.
-//! - **§5.2, election.** See `election.rs`. [`grant_vote`](rules::grant_vote) decides whether a node gives its vote,
-//!   [`admit_vote`](rules::admit_vote) whether the candidate counts it, and [`has_quorum`](quorum::has_quorum) whether
+//! - **§5.1, terms.** For every message, `rules::adopt_term` first decides whether its term is newer.
+//!   `rules::remembered_vote` decides whether the node keeps its vote.
+//! - **§5.2, election.** See `election.rs`. `rules::grant_vote` decides whether a node gives its vote,
+//!   `rules::admit_vote` whether the candidate counts it, and `quorum::has_quorum` whether
 //!   the candidate has won. The driver chooses the random timeouts: each [`set_timer`](effects::Effects::set_timer)
-//!   with [`Timer::Election`] needs a new one. [`resets_timer`](rules::resets_timer) decides when that happens.
-//! - **§5.3, replication.** `follower.rs` checks a request with [`previous_matches`](rules::previous_matches) and
-//!   changes its log as [`splice`](rules::splice) says. `leader.rs` learns from [`acknowledged`](rules::acknowledged)
-//!   and goes back with [`back_up`](rules::back_up), which can skip a whole term in one round.
-//! - **§5.4.1, election restriction.** [`log_up_to_date`](rules::log_up_to_date).
-//! - **§5.4.2, earlier terms.** [`commits_by_counting`](rules::commits_by_counting), together with
-//!   [`highest_held`](quorum::highest_held).
+//!   with [`Timer::Election`] needs a new one. `rules::resets_timer` decides when that happens.
+//! - **§5.3, replication.** `follower.rs` checks a request with `rules::previous_matches` and
+//!   changes its log as `rules::splice` says. `leader.rs` learns from `rules::acknowledged`
+//!   and goes back with `rules::back_up`, which can skip a whole term in one round.
+//! - **§5.4.1, election restriction.** `rules::log_up_to_date`.
+//! - **§5.4.2, earlier terms.** `rules::commits_by_counting`, together with
+//!   `quorum::highest_held`.
 //! - **§5.5, crashes.** [`Effects`] says what is durable before what, and [`Stored`] is what a restarted node begins
 //!   with.
 //! - **§7, figure 13, log compaction.** When the log holds [`snapshot_every`](types::Config::snapshot_every) applied
-//!   entries, a [`Snapshot`] replaces them; [`snapshot_up_to`](rules::snapshot_up_to) decides up to which index. If a
-//!   follower needs entries that are gone, the leader sends the snapshot, and [`install`](rules::install) decides which
+//!   entries, a [`Snapshot`] replaces them; `rules::snapshot_up_to` decides up to which index. If a
+//!   follower needs entries that are gone, the leader sends the snapshot, and `rules::install` decides which
 //!   entries of the follower's log stay. `snapshot_chunks.rs` sends a large one in chunks, and
 //!   `catch_up.rs` postpones compaction until its receiver has caught up.
 //! - **§6, membership changes.** `reconfigure.rs`: by joint consensus, or one voter at a time
@@ -60,7 +76,7 @@
 //! - **§8, clients.** [`Refused::NotLeader`] redirects a client. A leader's first entry is a no-op.
 //!   [`reply`](effects::Effects::reply) says that a command is done. Sessions belong to the state machine.
 //! - **thesis §10.2.1, writing in parallel.** A leader sends entries while its disk still writes them.
-//!   [`own_match_index`](rules::own_match_index) counts only those that are durable.
+//!   `rules::own_match_index` counts only those that are durable.
 //!
 //! - **thesis §9.6, PreVote.** `pre_vote.rs`: before an election, a node asks whether it could win.
 //! - **thesis §6.2 and §4.2.3, CheckQuorum.** `check_quorum.rs`: a leader that hears no majority steps down,
@@ -205,9 +221,11 @@ pub mod message;
 pub mod node;
 mod pre_vote;
 pub mod progress;
+#[doc(hidden)]
 pub mod quorum;
 mod reads;
 mod reconfigure;
+#[doc(hidden)]
 pub mod rules;
 pub mod service;
 mod snapshot_chunks;
@@ -219,11 +237,16 @@ mod wiped_followers;
 pub use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 pub use crate::features::{Features, Time};
 pub use crate::log::Log;
-pub use crate::members::{Members, NodeSet, Placed};
+#[doc(hidden)]
+pub use crate::members::Placed;
+pub use crate::members::{Members, NodeSet};
 pub use crate::message::{Body, Extension, Message, Verdict};
 pub use crate::node::{Node, Refused};
-pub use crate::progress::{Mode, Partial, Progress};
+#[doc(hidden)]
+pub use crate::progress::Partial;
+pub use crate::progress::{Mode, Progress};
 pub use crate::reconfigure::Unchanged;
+#[doc(hidden)]
 pub use crate::rules::{BackUp, FeatureRules, Install, Rules, Splice, View};
 pub use crate::state::State;
 pub use crate::types::{Config, Entry, HardState, Index, NodeId, Role, Snapshot, Stored, Term};

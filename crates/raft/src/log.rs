@@ -98,12 +98,14 @@ impl<C> Log<C> {
 
     /// For observers: the lowest index that has changed since [`mark_seen`](Self::mark_seen). If entries were only
     /// removed, this may be one past the end.
+    #[doc(hidden)]
     #[must_use]
     pub fn changed_from(&self) -> Option<Index> {
         self.changed_from
     }
 
     /// Marks the present log as seen: [`changed_from`](Self::changed_from) counts from here.
+    #[doc(hidden)]
     pub fn mark_seen(&mut self) {
         self.changed_from = None;
     }

@@ -108,6 +108,7 @@ impl Members {
 }
 
 /// A configuration, and where it is in the log.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Placed {
     /// The index of its entry, or of the snapshot that holds it. 0 for the configuration that the cluster began with.

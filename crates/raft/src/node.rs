@@ -2,7 +2,7 @@
 //!
 //! This file looks at the role and the message and calls the code in `election.rs`, `follower.rs` and `leader.rs`. It
 //! also holds the steps that all roles share: enter a term, write, apply, take a snapshot. It calls its table of
-//! [`Rules`] for every decision and must not depend on which table it is, because a table may have a planted mistake.
+//! `Rules` for every decision and must not depend on which table it is, because a table may have a planted mistake.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -55,6 +55,8 @@ pub struct Node<C> {
 impl<C: Clone> Node<C> {
     /// Starts a node, for the first time or after a crash, as a follower with the content of its disk (§5.2). Only the
     /// entries that a snapshot covers count as committed (§7); the state machine starts from this snapshot.
+    ///
+    /// Pass `whitewater_raft::Rules::PAPER` as `rules`. Other tables exist only to plant bugs.
     ///
     /// # Panics
     ///
@@ -151,6 +153,7 @@ impl<C: Clone> Node<C> {
     }
 
     /// Replaces the table of rules while the node runs.
+    #[doc(hidden)]
     pub fn set_rules(&mut self, rules: Rules<C>) {
         #[cfg(debug_assertions)]
         self.invariants.note_rules(&rules);
@@ -158,6 +161,7 @@ impl<C: Clone> Node<C> {
     }
 
     /// Replaces the second table of rules. A node starts with [`FeatureRules::THESIS`].
+    #[doc(hidden)]
     pub fn set_feature_rules(&mut self, rules: FeatureRules<C>) {
         self.feature_rules = rules;
     }
@@ -474,6 +478,7 @@ impl<C> Node<C> {
     }
 
     /// Marks the present log as seen; see [`Log::changed_from`].
+    #[doc(hidden)]
     pub fn mark_log_seen(&mut self) {
         self.state.log.mark_seen();
     }

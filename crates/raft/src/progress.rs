@@ -135,6 +135,7 @@ impl Progress {
 }
 
 /// A snapshot of which not all pieces have arrived.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Partial {
     /// The snapshot. Its state has the name that came with the first piece.

@@ -42,11 +42,13 @@ use crate::features::Time;
 use crate::node::Node;
 use crate::service::driver::Driver;
 
+#[doc(inline)]
 pub use crate::members::{Members, NodeSet};
 pub use crate::service::builder::Builder;
 pub use crate::service::envelope::Envelope;
 pub use crate::service::error::{BoxError, Error};
 pub use crate::service::storage::{LogEntry, MemoryStorage, Payload, Saved, SavedSnapshot, Storage, Update};
+#[doc(inline)]
 pub use crate::types::{HardState, Index, NodeId, Role};
 
 /// The replicated state. It lives in memory: after a restart, the node restores a snapshot and applies the log again.
