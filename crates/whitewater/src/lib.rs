@@ -2,13 +2,16 @@
 
 pub mod prelude;
 
-#[doc(no_inline)]
+// Adapters need only `Trial`, which is in the prelude.
+#[doc(hidden)]
 pub use whitewater_campaign as campaign;
+/// The checkers. [`prelude`] lists the items that adapters commonly need.
 #[doc(no_inline)]
 pub use whitewater_check as check;
 #[cfg(feature = "command")]
 #[doc(inline)]
 pub use whitewater_cli::{assert_suite, main_with};
+/// The simulator. [`prelude`] lists the items that adapters commonly need.
 #[doc(no_inline)]
 pub use whitewater_sim as sim;
 #[cfg(feature = "command")]

@@ -13,6 +13,15 @@
 //! | Data in events and effects | [`NodeId`], [`Term`], [`Index`], [`Entry`], [`Command`], [`HardState`], [`Snapshot`], [`StateName`], [`Timer`], [`Nanos`], [`NotLeader`] |
 //! | State deduplication in `explore` | [`fingerprint`] |
 //! | Tests and custom binaries | [`Simulation`], [`Runner`], [`Trial`], `Listed` |
+//!
+//! Some adapters also need these items, which are not in the prelude:
+//!
+//! | Purpose | Item |
+//! |---|---|
+//! | Membership changes | [`check::membership::Membership`](crate::check::membership::Membership) |
+//! | Quorums other than majorities | [`check::membership::QuorumSizes`](crate::check::membership::QuorumSizes) |
+//! | A library with its own election deadline | [`sim::replica::ElectionTimer`](crate::sim::replica::ElectionTimer) |
+//! | Deterministic random numbers | [`sim::chance::mix`](crate::sim::chance::mix) |
 
 #[doc(inline)]
 pub use whitewater_campaign::assert::Trial;
