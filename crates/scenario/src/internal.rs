@@ -3,6 +3,7 @@
 pub use crate::model::annotations::{
     DecodedAction, DecodedEntry, chaos_actions, timeline_actions, timeline_entries,
 };
+pub use crate::scenario::from_plan::from_plan;
 
 use crate::model::per_node::of_one_node;
 use crate::model::plan::SystemConfig;

@@ -9,7 +9,6 @@ use crate::syntax::diagnostic::Diagnostic;
 /// # Errors
 ///
 /// Every error in the plan, and at least one. A plan that code has changed need not be valid.
-#[doc(hidden)]
 pub fn from_plan(plan: &Plan, about: &str) -> Result<Scenario, Vec<Diagnostic>> {
     // A scenario keeps its text, from which capsules are made, and only the parser validates it.
     Scenario::parse(&plan.name, &Scenario::written(plan, None, about))

@@ -5,7 +5,7 @@
 //! the [`Plan`] that the world runs. So one file can describe a single run or a whole campaign.
 
 pub mod asked;
-mod from_plan;
+pub(crate) mod from_plan;
 mod parse;
 mod recover;
 
@@ -18,8 +18,6 @@ pub use crate::file::action::EXAMPLES;
 pub use crate::file::condition::marker_names;
 pub use crate::file::schema::schema;
 pub use crate::syntax::diagnostic::{Diagnostic, Severity, steers};
-#[doc(hidden)]
-pub use from_plan::from_plan;
 pub use parse::{Field, fields};
 
 use crate::file::capsule::Found;

@@ -15,7 +15,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
-use whitewater_sim::expectations::SETTLES;
+use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::run::Pulse;
 
 /// The state that all threads share.
@@ -203,7 +203,7 @@ impl ThreadState {
         locked(&self.summaries)[job].merge(summary, named);
         self.done.fetch_add(summary.totals.runs, Ordering::Relaxed);
         self.time.fetch_add(summary.totals.time, Ordering::Relaxed);
-        let stalled = summary.missed_by.get(SETTLES).map_or(0, |found| found.runs);
+        let stalled = summary.unmet_runs(ExpectationKind::Recovery);
         self.unmet.fetch_add(summary.unmet.saturating_sub(stalled), Ordering::Relaxed);
     }
 }

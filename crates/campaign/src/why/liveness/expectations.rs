@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
+use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::measure::Measure;
 use whitewater_sim::plan::Quantifier;
 use whitewater_sim::trace::{DiskState, Record, What};
@@ -26,28 +27,28 @@ type Period = (usize, usize);
 /// seed. A `sometimes` counts only with `judges_sometimes`.
 pub(crate) fn judge_alone(verdict: &mut Verdict, judges_sometimes: bool) {
     for expected in &mut verdict.expected {
-        expected.over_seeds &= !judges_sometimes && measure_of(&expected.what).is_none();
+        expected.over_seeds &= !judges_sometimes && measure_of(expected.kind()).is_none();
     }
 }
 
-/// The measure that an expectation with this key bounds.
-fn measure_of(key: &str) -> Option<Measure> {
-    Measure::ALL.into_iter().find(|measure| key.starts_with(&format!("{measure} p")))
+/// The measure that an expectation of this kind bounds.
+fn measure_of(kind: ExpectationKind<'_>) -> Option<Measure> {
+    if let ExpectationKind::Percentile(measure, _) = kind { Some(measure) } else { None }
 }
 
 impl Slice<'_> {
     pub(in crate::why) fn unmet_expectations(&mut self) {
         let verdict = self.verdict;
         for unmet in verdict.unmet() {
-            let key = unmet.what.as_str();
-            let is_shown = if let Some(history) = self.film.condition(key) {
+            let kind = unmet.kind();
+            let is_shown = if let Some(history) = self.film.condition(&unmet.what) {
                 self.unmet_condition(history)
-            } else if key.starts_with("leader within ") {
+            } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
                 self.late_leader()
-            } else if key.starts_with("committed at least ") {
+            } else if matches!(kind, ExpectationKind::CommittedAtLeast(_)) {
                 self.longest_outage()
             } else {
-                match measure_of(key) {
+                match measure_of(kind) {
                     Some(Measure::Unavailability | Measure::Throughput) => self.longest_outage(),
                     Some(Measure::CommitLatency) => self.slowest_request(),
                     Some(Measure::ElectionTime) => self.longest_election(false),

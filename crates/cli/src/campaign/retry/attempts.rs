@@ -10,14 +10,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{MakeRunner, Overrides};
 use whitewater_campaign::capsule::single_run;
 use whitewater_campaign::fuzz::{CauseCounts, How, Job};
+use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::{Class, Property};
 use whitewater_report::words::counted;
-use whitewater_sim::expectations::JUDGE_DECIDES;
+use whitewater_scenario::internal::from_plan;
 use whitewater_sim::plan::Plan;
 use whitewater_sim::scenario::found::Found;
-use whitewater_sim::scenario::{Scenario, Seeds, from_plan};
+use whitewater_sim::scenario::{Scenario, Seeds};
 
 /// The steps to spend on variations of a capsule, and the range of their number.
 const VARIATION_STEPS: u64 = 6_000;
@@ -227,9 +228,7 @@ impl SavedFailure {
         let summary = &run.summary;
         // A capsule may miss expectations that were meant for another length or for many seeds.
         let is_unmet = match attempt {
-            Attempt::Recorded if self.found.is_some() && !self.is_original() => {
-                summary.missed_by.contains_key(JUDGE_DECIDES)
-            }
+            Attempt::Recorded if self.found.is_some() && !self.is_original() => undecided_runs(summary) > 0,
             Attempt::Recorded | Attempt::OriginalSeed => summary.unmet > 0,
             Attempt::Extended | Attempt::Nearby => false,
         };

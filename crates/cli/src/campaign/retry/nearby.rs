@@ -5,6 +5,7 @@
 //! of fault, and Raft's safety does not depend on timing (§5.6), so a correct Raft passes every variation.
 
 use whitewater_check::types::Nanos;
+use whitewater_scenario::internal::{chaos_actions, timeline_actions};
 use whitewater_sim::chance::mix;
 use whitewater_sim::distribution::Distribution;
 use whitewater_sim::plan::{Act, CrashLeaves, Due, Nth, Plan, Traffic};
@@ -16,15 +17,15 @@ const STRETCHES: [u64; 6] = [100, 100, 125, 150, 200, 80];
 
 /// Returns false if the plan has faults that even a correct Raft survives only in some schedules.
 pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
-    let picks = plan.chaos.iter().flat_map(|chaos| &chaos.pick).filter(|pick| pick.weight > 0);
-    let actions = plan.timeline.iter().map(|entry| &entry.act).chain(picks.map(|pick| &pick.act));
+    let picks = chaos_actions(plan).filter(|(pick, _)| pick.weight > 0).map(|(_, action)| action);
+    let actions = timeline_actions(plan).map(|one| one.action).chain(picks);
     let option = |name: &'static str| {
         plan.system.options.iter().filter(move |(key, _)| key.ends_with(name)).map(|(_, value)| *value)
     };
     let has_leases = option("lease_reads").any(|value| value > 0);
     let drift = u64::from(plan.clock.drift_ppm);
     let (mut slowest, mut fastest) = (MILLION.saturating_sub(drift), MILLION + drift);
-    for action in actions.map(Act::bare) {
+    for action in actions {
         if matches!(action, Act::Wipe(_)) || has_leases && matches!(action, Act::Jump(..)) {
             return false;
         }
@@ -107,7 +108,8 @@ impl Draws {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::scenario::{Scenario, from_plan};
+    use whitewater_scenario::internal::from_plan;
+    use whitewater_sim::scenario::Scenario;
 
     fn plan(options: &str, action: &str) -> Plan {
         let text = format!(
