@@ -3,7 +3,7 @@
 use clap::Args;
 use std::cell::Cell;
 use std::time::Duration;
-use whitewater_sim::scenario::duration;
+use whitewater_scenario::scenario::duration;
 
 const DEFAULT_START: Duration = Duration::from_secs(30);
 const DEFAULT_PROGRAM_STEP: Duration = Duration::from_secs(5);

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use whitewater_campaign::debug::command::{Command, Goal};
 use whitewater_campaign::debug::{Answer, Debugger};
 use whitewater_check::types::NodeId;
-use whitewater_sim::plan::{Act, Ask, Direction, Interference, MessagePick, Order, Target, TimelineAct};
+use whitewater_scenario::plan::{Act, Ask, Direction, Interference, MessagePick, Order, Target, TimelineAct};
 
 #[derive(Deserialize)]
 pub(crate) struct Edit {

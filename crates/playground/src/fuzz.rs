@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::capsule::shrunk_capsule_with;
 use whitewater_campaign::shrink::{Case, How, shrink_with};
-use whitewater_sim::scenario::Seeds;
-use whitewater_sim::scenario::found::ShrunkFrom;
+use whitewater_scenario::scenario::Seeds;
+use whitewater_scenario::scenario::found::ShrunkFrom;
 use whitewater_sim::verdict::Outcome;
 
 /// A quarter of what the command gives its worst failure, because WebAssembly is slower and has one thread.

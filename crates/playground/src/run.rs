@@ -8,7 +8,7 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::html::run_page;
 use whitewater_report::subject::{Asked, Subject};
-use whitewater_sim::scenario::Seeds;
+use whitewater_scenario::scenario::Seeds;
 
 /// Each change repeats the run.
 const MAX_EDITS: usize = 100;

@@ -5,8 +5,8 @@ use std::fmt;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::Source;
-use whitewater_sim::plan::{PROGRAM, TimelineAct};
-use whitewater_sim::scenario::{Scenario, steers};
+use whitewater_scenario::plan::{PROGRAM, TimelineAct};
+use whitewater_scenario::scenario::{Scenario, steers};
 
 /// A scenario as the user asked for it.
 #[derive(Clone, Debug)]

@@ -6,7 +6,6 @@ use crate::explore::{Bounds, Exploration, Explorer, Grain};
 use crate::interleave::Interleaver;
 use crate::memory::{MemoryGuard, shortage};
 use crate::net::payloads::Payloads;
-use crate::plan::{Expect, Plan};
 use crate::record::admin_requests::Orders;
 use crate::record::trace::Keep;
 use crate::replica::{Message, System, Unsupported};
@@ -26,6 +25,7 @@ use whitewater_check::finding::{Finding, Findings};
 use whitewater_check::internal::exercised::{Check, Exercised};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::{Expect, Plan};
 
 /// A run is given up after `STORM` events, plus one for every 2^`STORM_BITS` nanoseconds of virtual time. These are
 /// about sixteen million events a second. Three nodes with as many requests as they can handle, over links without

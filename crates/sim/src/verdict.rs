@@ -4,9 +4,6 @@ pub(crate) mod kind;
 
 pub use whitewater_scenario::ladder::Rung;
 
-use crate::family::Family;
-use crate::measure::{Histogram, Measure};
-use crate::plan::Quantifier;
 use crate::record::actions::Story;
 use crate::record::trace::Record;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
@@ -15,6 +12,9 @@ use whitewater_check::history::History;
 use whitewater_check::markers::Markers;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::family::Family;
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::Quantifier;
 
 /// The result of one run: of one scenario and one seed on one system.
 #[derive(Clone, Debug)]

@@ -4,11 +4,11 @@
 
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe};
 use whitewater_check::types::{Entry, Index, NodeId};
+use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::Rung;
 use whitewater_sim::words::{HardState, Snapshot};
 

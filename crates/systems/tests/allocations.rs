@@ -1,8 +1,8 @@
 //! In steady state an event takes nothing from the heap.
 
 use allocation_counter::measure;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::whitewater::Whitewater;
 
 /// Five nodes on quiet water for so many seconds.

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use whitewater_check::finding::Finding;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::{Class, Property};
+use whitewater_scenario::plan::{Act, ClockPlan, Plan, SystemConfig};
+use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Act, ClockPlan, Plan, SystemConfig};
 use whitewater_sim::replica::{StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::verdict::{Outcome, Settling, Verdict};
 use whitewater_systems::raft_rs::{RaftRs, Server};
 

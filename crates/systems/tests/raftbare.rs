@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::raftbare::Raftbare;
 

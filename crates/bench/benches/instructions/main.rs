@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use std::env;
 use std::fs;
 use std::process::{Command, ExitCode};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::whitewater::Whitewater;
 
 /// Where the figures are, seen from the crate.

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 use whitewater_built_in::ALL;
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::scenario::Scenario;
 
 /// How many seeds are run.
 const SEEDS: u64 = 1_000;

@@ -9,7 +9,7 @@ use crate::rows::{Moment, WATCHED, runner};
 use crate::table::{Table, number};
 use std::panic;
 use std::time::Duration;
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::bugs::BUGS;
 

@@ -3,8 +3,8 @@
 //! Unless a dial is turned: five nodes, 500 requests a second, messages that take 1 to 10 ms and of which one in
 //! a hundred is lost, disks that sync in 0.1 to 1 ms.
 
-use whitewater_sim::plan::{Plan, Stored};
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::plan::{Plan, Stored};
+use whitewater_scenario::scenario::Scenario;
 
 /// Crashes and cuts, one in 0.3 to 1.3 seconds.
 const FAULTS: &str = r#"{ "every": { "uniform": ["300ms", "1300ms"] }, "pick": [

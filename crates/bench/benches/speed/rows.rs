@@ -7,7 +7,7 @@ use crate::plans::Water;
 use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 use turmoil::net::UdpSocket;
-use whitewater_sim::chance::mix;
+use whitewater_scenario::chance::mix;
 
 const NODES: u64 = 5;
 const PORT: u16 = 7000;

@@ -20,10 +20,10 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::{Standing, Summary};
 use whitewater_report::figure::{Line, Published, Values, csv};
 use whitewater_report::plot::{Curve, Dash, Plot, svg};
-use whitewater_sim::measure::Measure;
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::set::Setting;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::set::Setting;
 use whitewater_sim::trace::Keep;
 use whitewater_systems::SYSTEMS;
 

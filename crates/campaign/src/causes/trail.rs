@@ -9,8 +9,8 @@ use crate::causes::steps::causes;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
+use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::plan::Quantifier;
 use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, What};
 

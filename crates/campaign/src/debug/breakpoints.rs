@@ -7,8 +7,8 @@
 
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::NodeId;
-use whitewater_sim::predicate::{Condition, Field, Mistake, Predicate, nearest};
-use whitewater_sim::scenario::marker_names;
+use whitewater_scenario::predicate::{Condition, Field, Mistake, Predicate, nearest};
+use whitewater_scenario::scenario::marker_names;
 use whitewater_sim::scene::Scene;
 
 /// A condition that stops a run.

@@ -5,9 +5,9 @@
 
 use crate::debug::breakpoints::{Trap, Watched, node, shortened};
 use whitewater_check::types::{Index, Nanos, NodeId};
-use whitewater_sim::plan::{Act, Direction, Target};
-use whitewater_sim::predicate::{Mistake, nearest};
-use whitewater_sim::scenario::duration;
+use whitewater_scenario::plan::{Act, Direction, Target};
+use whitewater_scenario::predicate::{Mistake, nearest};
+use whitewater_scenario::scenario::duration;
 
 /// The longest line that is accepted, in bytes.
 const LONGEST: usize = 2_000;

@@ -4,7 +4,7 @@ use crate::debug::breakpoints::{Trap, condition};
 use crate::debug::command::{Command, Verb};
 use crate::debug::recording::rising_edges;
 use crate::debug::{Answer, ConditionBreak, Debugger};
-use whitewater_sim::predicate::{Condition, Mistake};
+use whitewater_scenario::predicate::{Condition, Mistake};
 
 /// Anything that the user can type. The extensible successor of [`Command`].
 #[derive(Clone, Debug, PartialEq)]

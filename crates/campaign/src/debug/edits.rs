@@ -11,9 +11,9 @@ use crate::failures::capsule::found;
 use crate::recording::tape::left;
 use crate::why::judge_alone;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::plan::{Act, Due, Interference, MessagePick, Plan, TimelineAct};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::plan::{Act, Due, Interference, MessagePick, Plan, TimelineAct};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::{Record, What};
 
 /// A change that the user made to the recorded run.

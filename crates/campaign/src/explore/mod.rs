@@ -18,8 +18,8 @@ pub use worker::Search;
 
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::explore::Reached;
-use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 
 /// The threads call this after each state. If it returns true, they end the current round early.

@@ -10,7 +10,7 @@ use std::thread;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
-use whitewater_sim::plan::{Act, Plan};
+use whitewater_scenario::plan::{Act, Plan};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::explore::{Bounds, Choice, Explorer, Grain, Reached, Table};
-use whitewater_sim::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 

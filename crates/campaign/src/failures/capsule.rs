@@ -8,11 +8,11 @@ use crate::shrink::Shrunk;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
-use whitewater_sim::ladder::encode;
-use whitewater_sim::plan::{LinkPlan, NetworkPlan, Plan};
+use whitewater_scenario::ladder::encode;
+use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::{Found, ShrunkFrom};
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::{Found, ShrunkFrom};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
 

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
-use whitewater_sim::scenario::found::Found;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::verdict::{Measured, Outcome, Verdict};
 
 /// The finding that makes this run a failure. For a run that passed, the violation that it expected, if any.

@@ -11,7 +11,7 @@ use crate::shrink::Size;
 use crate::why::Story;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
-use whitewater_sim::chance::mix;
+use whitewater_scenario::chance::mix;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::Verdict;
 

@@ -8,10 +8,10 @@ use crate::jobs::batch::Batch;
 use crate::why::{Story, filmed};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Class;
-use whitewater_sim::ladder::{Ladder, Parting};
+use whitewater_scenario::ladder::{Ladder, Parting};
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::found::Found;
 use whitewater_sim::verdict::Verdict;
 
 /// The result of a replay.

@@ -1,10 +1,10 @@
 //! One part of a campaign: a scenario, its seeds, the system that runs it, and the changes that the user asked for.
 
 use crate::jobs::seeds::SeedRange;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
-use whitewater_sim::scenario::Scenario;
 
 /// A function that makes a runner of one system. Each thread makes its own runner.
 pub type MakeRunner = fn() -> Box<dyn Runner>;

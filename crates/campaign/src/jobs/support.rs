@@ -4,11 +4,11 @@
 //! the system accepts the choice.
 
 use crate::jobs::batch::MakeRunner;
-use whitewater_sim::plan::{Plan, SystemConfig};
+use whitewater_scenario::plan::{Plan, SystemConfig};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::asked::Part;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::asked::Part;
 
 /// The largest number of parts that are considered.
 const MOST_PARTS: usize = 10;

@@ -12,7 +12,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Class, Property};
 use whitewater_check::types::At;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::Keep;

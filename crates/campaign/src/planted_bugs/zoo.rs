@@ -15,7 +15,7 @@ use crate::runner::summary::Summary;
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::property::{Class, Property};
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::Keep;

@@ -16,9 +16,9 @@ use whitewater_check::finding::Findings;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
+use whitewater_scenario::plan::Quantifier;
+use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::Content;
-use whitewater_sim::plan::Quantifier;
-use whitewater_sim::predicate::Condition;
 use whitewater_sim::scene::{Leases, Scene, Spectator, Stored};
 use whitewater_sim::trace::{NodeLog, Record};
 

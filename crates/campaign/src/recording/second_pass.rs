@@ -8,10 +8,10 @@ use crate::recording::recorder::Detail;
 use crate::recording::tape::receives;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
+use whitewater_scenario::plan::{Expect, Plan, Quantifier};
+use whitewater_scenario::predicate::Condition;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
-use whitewater_sim::plan::{Expect, Plan, Quantifier};
-use whitewater_sim::predicate::Condition;
 use whitewater_sim::verdict::Verdict;
 
 /// What the explanation of this run needs, in addition to `recorded`.

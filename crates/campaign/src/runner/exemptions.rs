@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use whitewater_check::exemptions::{Cause, Exemptions, Source, Waiver};
 use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Runner;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// The most new causes that are kept. A panic message can differ in every run.

@@ -6,11 +6,11 @@ use crate::runner::summary::Summary;
 use whitewater_check::exemptions::Cause;
 use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::internal::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// A run that has finished but is not recorded yet.

@@ -24,9 +24,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::thread::available_parallelism;
 use whitewater_built_in::ALL as BUILT_IN;
+use whitewater_scenario::scenario::encoding::decode;
+use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::encoding::decode;
-use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
 

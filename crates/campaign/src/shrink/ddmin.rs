@@ -81,7 +81,7 @@ mod tests {
         fn whatever_will_do_no_single_place_can_go(length in 1..24_usize, salt in 0..u64::MAX) {
             let will_do = |kept: &[usize]| {
                 let set = kept.iter().fold(0_u64, |set, place| set | 1 << place);
-                kept.len() == length || whitewater_sim::chance::mix(set, salt).is_multiple_of(5)
+                kept.len() == length || whitewater_scenario::chance::mix(set, salt).is_multiple_of(5)
             };
             let left = minimised(length, &will_do);
             prop_assert!(will_do(&left));

@@ -4,7 +4,7 @@ use crate::shrink::Shrinker;
 use std::iter;
 use std::ops::Range;
 use whitewater_check::types::Term;
-use whitewater_sim::plan::{Act, Plan, Stored};
+use whitewater_scenario::plan::{Act, Plan, Stored};
 
 /// Fractions of a log to try, in eighths.
 const EIGHTHS: [usize; 5] = [0, 1, 2, 4, 6];
@@ -79,7 +79,7 @@ fn in_earlier_terms(plan: &Plan, by: Term) -> Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::scenario::Scenario;
+    use whitewater_scenario::scenario::Scenario;
 
     #[test]
     fn nothing_is_tried_first_and_everything_that_is_tried_is_less() {

@@ -40,7 +40,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
-use whitewater_sim::plan::{Act, Plan};
+use whitewater_scenario::plan::{Act, Plan};
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;

@@ -6,9 +6,9 @@ use crate::shrink::pool::new_runner;
 use crate::shrink::simplify::usual_settings;
 use crate::shrink::{Candidate, Case, Shrinker};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::found::Found;
 
 /// The largest number of events of such a run.
 const EVENTS: u64 = 300_000;

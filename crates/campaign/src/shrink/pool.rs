@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Runner;
 
 /// The largest number of candidates for each thread before all threads wait for each other.

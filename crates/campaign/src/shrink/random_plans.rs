@@ -11,8 +11,8 @@ use crate::shrink::{Candidate, MS, Shrinker};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 use whitewater_check::observe::Kind;
-use whitewater_sim::chance::{Key, Purpose};
-use whitewater_sim::plan::{Act, Ask, CrashLeaves, Due, Interference, MessagePick, Plan, TimelineAct};
+use whitewater_scenario::chance::{Key, Purpose};
+use whitewater_scenario::plan::{Act, Ask, CrashLeaves, Due, Interference, MessagePick, Plan, TimelineAct};
 use whitewater_sim::story::Story;
 
 /// If the best plan costs more than this, in steps, any causal trail is accepted.

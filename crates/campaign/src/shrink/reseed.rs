@@ -6,9 +6,9 @@
 use crate::shrink::Shrinker;
 use crate::shrink::candidate::cost;
 use crate::shrink::search::Dice;
-use whitewater_sim::chance::{Key, Purpose};
-use whitewater_sim::distribution::Distribution;
-use whitewater_sim::plan::{ClientPlan, Pace, Plan};
+use whitewater_scenario::chance::{Key, Purpose};
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::plan::{ClientPlan, Pace, Plan};
 
 /// The factors by which clients are slowed down.
 const SLOWDOWNS: [u64; 4] = [1, 3, 10, 30];

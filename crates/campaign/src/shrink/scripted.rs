@@ -5,9 +5,9 @@
 //! themselves, and clients that only send the requests in the timeline.
 
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_sim::chance::Chance;
-use whitewater_sim::distribution::Distribution;
-use whitewater_sim::plan::{
+use whitewater_scenario::chance::Chance;
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::plan::{
     Act, ClockPlan, CrashLeaves, Due, LinkPlan, NetworkPlan, Plan, Target, TimelineAct, Timing,
 };
 use whitewater_sim::story::Story;

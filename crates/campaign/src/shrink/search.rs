@@ -10,8 +10,8 @@ use crate::shrink::simplify::without_nodes;
 use crate::shrink::{Candidate, MS, Shrinker};
 use std::ops::Range;
 use whitewater_check::types::Nanos;
-use whitewater_sim::chance::{Key, Purpose, between};
-use whitewater_sim::plan::{
+use whitewater_scenario::chance::{Key, Purpose, between};
+use whitewater_scenario::plan::{
     Act, Ask, Change, CrashLeaves, Direction, Due, Interference, MessagePick, Order, Plan, Target,
     TimelineAct,
 };

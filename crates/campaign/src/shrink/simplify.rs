@@ -5,9 +5,9 @@ use crate::shrink::scripted::{calm, smooth, time_of};
 use crate::shrink::{MS, Shrinker};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::internal::{DecodedEntry, timeline_entries};
-use whitewater_sim::distribution::Distribution;
-use whitewater_sim::plan::{
+use whitewater_scenario::plan::{
     Act, ClockPlan, CrashLeaves, DiskPlan, Due, MEMBERS, MessagePick, Order, Plan, SystemConfig, Target,
     TimelineAct, Timing, Traffic,
 };
@@ -376,8 +376,8 @@ fn without(act: &Act, squeezed: &impl Fn(u64) -> u64) -> Option<Act> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::plan::NetworkPlan;
-    use whitewater_sim::scenario::Scenario;
+    use whitewater_scenario::plan::NetworkPlan;
+    use whitewater_scenario::scenario::Scenario;
 
     const STORY: &str = r#"{
         "version": 1, "name": "story", "about": "Terms 1 to 3.", "nodes": 3, "run_for": "80ms",

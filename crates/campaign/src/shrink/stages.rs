@@ -11,8 +11,8 @@ use crate::shrink::{Candidate, MS};
 use std::mem::discriminant;
 use std::ops::Range;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_sim::chance::{Key, Purpose};
-use whitewater_sim::plan::{CrashLeaves, Plan};
+use whitewater_scenario::chance::{Key, Purpose};
+use whitewater_scenario::plan::{CrashLeaves, Plan};
 use whitewater_sim::story::Story;
 
 /// At first, acts are only left out in chunks of at least this many.

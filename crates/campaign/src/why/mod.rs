@@ -65,7 +65,7 @@ use crate::recording::{Film, film};
 use crate::why::slice::Slice;
 use std::borrow::Cow;
 use whitewater_check::types::At;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;

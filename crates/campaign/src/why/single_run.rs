@@ -2,7 +2,7 @@
 
 use crate::why::liveness::expectations::judge_alone;
 use crate::why::{Story, explain};
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;

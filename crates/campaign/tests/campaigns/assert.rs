@@ -5,8 +5,8 @@ use std::panic::catch_unwind;
 use std::path::Path;
 use std::process::Command;
 use whitewater_campaign::assert::{SEEDS, Trial};
+use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_systems::SYSTEMS;
 
 /// A story with these additions, in a file of its own.

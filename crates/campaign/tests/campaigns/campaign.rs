@@ -8,12 +8,12 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::{PerRun, Standing, Summary};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
-use whitewater_sim::family::Family;
-use whitewater_sim::measure::Measure;
-use whitewater_sim::plan::{Bound, Expect, Plan};
+use whitewater_scenario::family::Family;
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::plan::{Bound, Expect, Plan};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::Measured;
 
 fn campaign(ranges: &[&str], threads: usize, twice: bool) -> Vec<Summary> {

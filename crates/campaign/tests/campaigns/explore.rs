@@ -5,10 +5,10 @@ use std::io::Cursor;
 use whitewater_campaign::capsule::explored_capsule;
 use whitewater_campaign::explore::{End, Explored, Identity, Limits, Saved, Search, explore, left};
 use whitewater_check::property::Property;
+use whitewater_scenario::plan::{Plan, Stored};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::explore::{Bounds, Choice, Explorer, Grain};
-use whitewater_sim::plan::{Plan, Stored};
 use whitewater_sim::run::{Runner, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::whitewater::Whitewater;
 
 pub(crate) const LIMITS: Limits = Limits { threads: 2, memory: 1 << 30 };

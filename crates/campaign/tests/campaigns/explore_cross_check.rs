@@ -6,13 +6,13 @@ use whitewater_campaign::explore::{End, Limits, Search, explore};
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_sim::chance::{Key, Purpose};
-use whitewater_sim::explore::{Bounds, Grain};
-use whitewater_sim::plan::{
+use whitewater_scenario::chance::{Key, Purpose};
+use whitewater_scenario::plan::{
     Act, Ask, CrashLeaves, Due, MessagePick, Plan, Target, TimelineAct, Timing, Traffic,
 };
+use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::explore::{Bounds, Grain};
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::{Keep, Record, What};
 use whitewater_systems::bugs::BUGS;
 

@@ -8,12 +8,12 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId};
+use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::{Grain, fingerprint};
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::words::NotLeader;
 
 /// n1 becomes leader at its timeout, and sends the messages 1 and 2 to n2. The bug says what else happens.

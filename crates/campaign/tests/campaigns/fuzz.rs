@@ -12,10 +12,10 @@ use whitewater_campaign::fuzz::{Begun, Fuzz, How, Job, Records, Results};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::property::Property;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
 

@@ -6,11 +6,11 @@ use whitewater_campaign::why::told;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::SYSTEMS;
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
 

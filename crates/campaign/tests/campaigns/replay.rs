@@ -4,9 +4,9 @@ use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::replay::replay;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::run::{Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::Found;
 use whitewater_systems::whitewater::Whitewater;
 
 /// Replays one election in which every follower votes before it persists the vote. The capsule records the

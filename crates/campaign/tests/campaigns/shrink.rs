@@ -6,10 +6,10 @@ use whitewater_campaign::capsule::shrunk_capsule;
 use whitewater_campaign::shrink::{Case, How, Shrunk, needs, shrink};
 use whitewater_campaign::why::{Line, told};
 use whitewater_check::property::Property;
-use whitewater_sim::plan::{Act, Plan};
+use whitewater_scenario::plan::{Act, Plan};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::ShrunkFrom;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::ShrunkFrom;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::whitewater::Whitewater;
 

@@ -9,8 +9,8 @@ use whitewater_campaign::smallest::{Smallest, smallest};
 use whitewater_campaign::truth::Honesty;
 use whitewater_campaign::zoo::{Caught, Hunting, Quarry, hunt, untried};
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::bugs::find;
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN, Whitewater};
 

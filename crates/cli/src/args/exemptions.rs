@@ -3,8 +3,8 @@
 use clap::{Args as ClapArgs, ValueHint};
 use whitewater_check::exemptions::{Exemptions, InvalidExemption, KnownFailure, Source, Waiver};
 use whitewater_check::property::Property;
-use whitewater_sim::predicate::nearest;
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::scenario::Scenario;
 
 /// The waivers and known failures of a command.
 #[derive(Clone, Debug, Default, ClapArgs)]

@@ -11,7 +11,7 @@ use std::thread::available_parallelism;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::parse_seed;
 use whitewater_report::subject::Asked;
-use whitewater_sim::single::together;
+use whitewater_scenario::single::together;
 use whitewater_systems::program;
 
 /// What is changed about every scenario.

@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, Hasher};
 use std::num::NonZeroUsize;
 use std::time::Duration;
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_sim::scenario::duration;
+use whitewater_scenario::scenario::duration;
 
 /// The largest number of threads.
 const MOST_THREADS: usize = 1024;

@@ -12,7 +12,7 @@ use whitewater_report::caught::Fate;
 use whitewater_report::merged::{conflict, doubt};
 use whitewater_report::restore::restore_report;
 use whitewater_report::result::{Status, TestReport};
-use whitewater_sim::plan::PROGRAM;
+use whitewater_scenario::plan::PROGRAM;
 
 /// Writes the checkpoint. The results must be those of the first seeds.
 pub(crate) fn save(folder: &Folder, so_far: &TestReport) -> io::Result<()> {

@@ -27,8 +27,8 @@ use whitewater_campaign::shard::Shard;
 use whitewater_report::result::{Suite, TestReport};
 use whitewater_report::totals::sum;
 use whitewater_report::words::counted;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::Keep;
 use whitewater_systems::Listed;
 

@@ -13,7 +13,7 @@ use whitewater_campaign::fuzz::{How, Job};
 use whitewater_campaign::shard::Shard;
 use whitewater_report::identity::Identity;
 use whitewater_report::subject::Subject;
-use whitewater_sim::chance::mix;
+use whitewater_scenario::chance::mix;
 use whitewater_sim::run::Settings;
 
 /// The number of reference runs, divided among the scenarios. Each scenario has at least one.

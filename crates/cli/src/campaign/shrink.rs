@@ -17,8 +17,8 @@ use whitewater_campaign::shrink::{Case, How, Shrunk, Size, needs_with, shrink_wi
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_report::shrunk::told;
-use whitewater_sim::plan::{PROGRAM, Plan};
-use whitewater_sim::scenario::found::{Found, ShrunkFrom};
+use whitewater_scenario::plan::{PROGRAM, Plan};
+use whitewater_scenario::scenario::found::{Found, ShrunkFrom};
 use whitewater_systems::Listed;
 
 /// The budget of a campaign for its worst failure, in steps.

@@ -18,7 +18,7 @@ use whitewater_report::merged::merged_reports;
 use whitewater_report::record::Record;
 use whitewater_report::restore::restore_report;
 use whitewater_report::result::TestReport;
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::scenario::Scenario;
 
 /// Runs the command `merge`.
 pub(crate) fn merge(merge: &Merge, common: &Common, program: &str) -> Result<Exit, Error> {

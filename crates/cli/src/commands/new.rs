@@ -19,7 +19,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use whitewater_sim::scenario::{Field, fields};
+use whitewater_scenario::scenario::{Field, fields};
 use whitewater_systems::{Listed, go_files, program};
 
 /// The default template.

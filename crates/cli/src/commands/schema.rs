@@ -16,7 +16,7 @@ use whitewater_systems::program;
 
 /// Runs the command `schema`.
 pub(crate) fn schema(schema: &Schema, common: &Common) -> Result<Exit, Error> {
-    let scenarios = whitewater_sim::scenario::schema;
+    let scenarios = whitewater_scenario::scenario::schema;
     let text = match (schema.of, schema.format) {
         (SchemaOf::Scenarios, SchemaFormat::Json) => scenarios(),
         (SchemaOf::Scenarios, SchemaFormat::Markdown) => {

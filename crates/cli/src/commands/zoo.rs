@@ -24,7 +24,7 @@ use whitewater_campaign::truth::{Honesty, Stories, stories};
 use whitewater_campaign::zoo::{Bag, Hunting, Quarry, SIZES, hunt_first, hunt_within, untried};
 use whitewater_check::property::Property;
 use whitewater_report::zoo::{Hunted, Looked, document, json_lines, markdown, table};
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::Listed;
 use whitewater_systems::bugs::{BUGS, Bug, Hunt, SYSTEM, campaigns, find};
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};

@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::Path;
 use whitewater_report::checked::Remark;
 use whitewater_report::words::printable;
-use whitewater_sim::scenario::{Diagnostic, Severity};
+use whitewater_scenario::scenario::{Diagnostic, Severity};
 
 /// An error or a warning about a file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Recognises JSON files that are not scenarios. Folders often contain such files, and users sometimes confuse them.
 
-use whitewater_sim::predicate::nearest;
-use whitewater_sim::scenario::fields;
+use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::scenario::fields;
 
 /// Every scenario has at least one of these fields, and other files rarely do.
 const SIGNS: [&str; 4] = ["nodes", "run_for", "timeline", "chaos"];

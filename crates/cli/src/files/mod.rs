@@ -16,7 +16,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use whitewater_sim::scenario::encoding::decode;
+use whitewater_scenario::scenario::encoding::decode;
 use whitewater_systems::SYSTEMS;
 
 /// The largest scenario file that is read, in bytes.

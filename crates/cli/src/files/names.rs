@@ -6,7 +6,7 @@ use crate::suite;
 use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
 use whitewater_built_in::ALL;
-use whitewater_sim::predicate::nearest;
+use whitewater_scenario::predicate::nearest;
 
 /// The endings of scenario files, in lower case.
 pub(crate) const ENDINGS: [&str; 3] = ["json", "jsonc", "json5"];

@@ -10,8 +10,8 @@ use whitewater_campaign::batch::Batch;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::subject::{Asked, Subject};
-use whitewater_sim::scenario::Seeds;
-use whitewater_sim::single::each_bug;
+use whitewater_scenario::scenario::Seeds;
+use whitewater_scenario::single::each_bug;
 use whitewater_systems::Listed;
 
 /// The seed to use if neither the scenario nor the user sets one.

@@ -10,7 +10,7 @@ use crate::input::overrides::Values;
 use crate::output::say;
 use std::path::{Path, PathBuf};
 use std::vec;
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::scenario::Scenario;
 
 /// A scenario and its source.
 #[derive(Clone, Debug)]

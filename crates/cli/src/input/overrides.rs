@@ -7,8 +7,8 @@ use crate::input::project::Adaptation;
 use crate::input::selection::selected;
 use crate::suite;
 use std::path::{Path, PathBuf};
-use whitewater_sim::scenario::set::Setting;
-use whitewater_sim::scenario::{Diagnostic, Scenario, fields};
+use whitewater_scenario::scenario::set::Setting;
+use whitewater_scenario::scenario::{Diagnostic, Scenario, fields};
 use whitewater_systems::Listed;
 use whitewater_systems::bugs::SYSTEM;
 

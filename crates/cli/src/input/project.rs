@@ -6,8 +6,8 @@ use crate::suite::fitted_options;
 use serde_json::{Value, json};
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_sim::plan::{CrashLeaves, Plan, SystemConfig};
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::plan::{CrashLeaves, Plan, SystemConfig};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::Listed;
 
 /// The option with which built-in scenarios enable snapshots.

@@ -2,7 +2,7 @@
 
 use crate::args::Changes;
 use crate::error::Error;
-use whitewater_sim::predicate::nearest;
+use whitewater_scenario::predicate::nearest;
 use whitewater_systems::Listed;
 use whitewater_systems::bugs::SYSTEM;
 

@@ -7,7 +7,7 @@ use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::subject::{Asked, Subject};
-use whitewater_sim::scenario::Seeds;
+use whitewater_scenario::scenario::Seeds;
 use whitewater_systems::Listed;
 
 /// The seed of the run: a fixed seed of the scenario, or else the requested one, or else the default of the scenario.

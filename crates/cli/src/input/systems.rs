@@ -7,12 +7,12 @@ use crate::input::selection::OPTIONAL;
 use whitewater_campaign::batch::{Batch, MakeRunner, Overrides};
 use whitewater_campaign::fit;
 use whitewater_report::subject::quoted;
-use whitewater_sim::plan::SystemConfig;
-use whitewater_sim::predicate::nearest;
+use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::scenario::Diagnostic;
+use whitewater_scenario::scenario::asked::Part;
+use whitewater_scenario::single::of_one_node;
 use whitewater_sim::replica::Unsupported;
-use whitewater_sim::scenario::Diagnostic;
-use whitewater_sim::scenario::asked::Part;
-use whitewater_sim::single::of_one_node;
 use whitewater_systems::bugs::{SYSTEM, find, planted_in};
 use whitewater_systems::{Listed, SYSTEMS, program};
 

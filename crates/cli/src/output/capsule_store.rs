@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use whitewater_campaign::group::Group;
-use whitewater_sim::scenario::{Scenario, Seeds};
+use whitewater_scenario::scenario::{Scenario, Seeds};
 
 /// The order of capsules: shrunk ones first, then by the step of the failure, then by seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_sim::plan::{CrashLeaves, PROGRAM, Plan};
-use whitewater_sim::scenario::Diagnostic;
+use whitewater_scenario::plan::{CrashLeaves, PROGRAM, Plan};
+use whitewater_scenario::scenario::Diagnostic;
 
 /// The name of the project file.
 pub(crate) const FILE_NAME: &str = "whitewater.toml";

@@ -1,7 +1,7 @@
 //! The values that a project allows for an option of its system.
 
 use serde_json::{Value, json};
-use whitewater_sim::single::of_one_node;
+use whitewater_scenario::single::of_one_node;
 
 /// The values of one key in `[options]`. There is at least one.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use whitewater_check::exemptions::{Exemptions, Frequency, InvalidExemption, KnownFailure, Source, Waiver};
 use whitewater_check::property::Property;
-use whitewater_sim::scenario::Diagnostic;
+use whitewater_scenario::scenario::Diagnostic;
 
 const KEYS: [&str; 13] = [
     "program",

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
-use whitewater_sim::predicate::nearest;
-use whitewater_sim::scenario::Diagnostic;
+use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::scenario::Diagnostic;
 
 /// A TOML value and its position.
 pub(super) type Item<'a> = Spanned<DeValue<'a>>;

@@ -4,8 +4,8 @@ use crate::files::error::Trouble;
 use crate::project::Project;
 use crate::project::reader::suggestion;
 use std::collections::BTreeMap;
-use whitewater_sim::plan::{Plan, SystemConfig};
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::plan::{Plan, SystemConfig};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::{Listed, program};
 
 /// A scenario that asks nothing of a system.

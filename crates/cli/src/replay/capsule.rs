@@ -11,9 +11,9 @@ use whitewater_campaign::shrink::needs_of_capsule;
 use whitewater_campaign::why::Story;
 use whitewater_report::shrunk::needs;
 use whitewater_report::subject::{Asked, Subject};
-use whitewater_sim::ladder::{Ladder, decode};
-use whitewater_sim::scenario::Seeds;
-use whitewater_sim::scenario::found::Found;
+use whitewater_scenario::ladder::{Ladder, decode};
+use whitewater_scenario::scenario::Seeds;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::Listed;
 

@@ -14,7 +14,7 @@ use std::slice;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::subject::{Asked, Subject};
-use whitewater_sim::scenario::{Scenario, Seeds};
+use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_systems::Listed;
 
 /// The page of a campaign contains the run of a capsule only if it fails within this many steps.

@@ -18,8 +18,8 @@ use crate::{Asked, program};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use whitewater_report::subject::quoted;
-use whitewater_sim::plan::PROGRAM;
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::plan::PROGRAM;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::Listed;
 
 /// Reads the project file into the arguments, and runs its build if the command runs a system.

@@ -4,7 +4,7 @@
 //! cheap campaigns get more than that needs, because they find the most on the small budget of a program.
 
 use crate::suite::probe::Probe;
-use whitewater_sim::plan::PROGRAM;
+use whitewater_scenario::plan::PROGRAM;
 use whitewater_systems::bugs::SYSTEM;
 
 /// A scenario of the suite.

@@ -3,7 +3,7 @@
 use crate::suite::catalog::Entry;
 use crate::suite::probe::{Options, Probe};
 use serde_json::{Map, Value, json};
-use whitewater_sim::plan::MEMBERS;
+use whitewater_scenario::plan::MEMBERS;
 use whitewater_systems::Listed;
 use whitewater_systems::bugs::SYSTEM;
 

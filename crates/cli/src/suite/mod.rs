@@ -36,8 +36,8 @@ pub(crate) fn fitted(
 mod tests {
     use super::*;
     use whitewater_campaign::fit::misfits;
+    use whitewater_scenario::scenario::Scenario;
     use whitewater_sim::run::Settings;
-    use whitewater_sim::scenario::Scenario;
     use whitewater_sim::verdict::Outcome;
     use whitewater_systems::SYSTEMS;
 

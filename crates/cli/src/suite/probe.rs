@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use whitewater_sim::plan::{MEMBERS, Plan};
+use whitewater_scenario::plan::{MEMBERS, Plan};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Runner;
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::Listed;
 
 /// Option values by name.

@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command as Process;
-use whitewater_sim::scenario::steers;
+use whitewater_scenario::scenario::steers;
 
 const BAD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bad");
 

@@ -5,8 +5,8 @@ use crate::replay::made;
 use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 
 const HEADING: &str = "FAIL leader is missing a committed entry (leader_completeness, §5.4)";
 

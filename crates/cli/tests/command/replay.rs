@@ -8,10 +8,10 @@ use std::path::PathBuf;
 use std::process::{Output, Stdio};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
-use whitewater_sim::ladder::encode;
+use whitewater_scenario::ladder::encode;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::Found;
 use whitewater_sim::verdict::{Rung, Verdict};
 use whitewater_systems::SYSTEMS;
 

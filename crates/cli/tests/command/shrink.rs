@@ -5,8 +5,8 @@ use crate::replay::made;
 use serde_json::Value;
 use std::fs;
 use std::path::PathBuf;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 
 /// Enough to make the capsule of these tests a little smaller.
 const BUDGET: [&str; 4] = ["--budget", "100000", "-j", "2"];

@@ -13,8 +13,8 @@ use crate::text::format::{counted, grouped, printable};
 use crate::text::markdown_table::{self, Align};
 use whitewater_campaign::group::Group;
 use whitewater_campaign::summary::{PerRun, Summary};
+use whitewater_scenario::measure::Histogram;
 use whitewater_sim::expectations::amount;
-use whitewater_sim::measure::Histogram;
 
 /// The largest job summary that GitHub shows, in bytes.
 pub const LARGEST: usize = 1 << 20;

@@ -5,7 +5,7 @@ use crate::text::format::{counted, first_sentence, padded};
 use crate::text::styled::{Flow, Page, Style};
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
-use whitewater_sim::scenario::{Scenario, Seeds};
+use whitewater_scenario::scenario::{Scenario, Seeds};
 
 /// An error or a warning.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

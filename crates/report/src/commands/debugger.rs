@@ -14,9 +14,9 @@ use whitewater_campaign::debug::still::{NodeStill, Still};
 use whitewater_campaign::debug::{Answer, Debugger, Input, Reason};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
+use whitewater_scenario::predicate::Mistake;
+use whitewater_scenario::text::names;
 use whitewater_sim::expectations::span;
-use whitewater_sim::predicate::Mistake;
-use whitewater_sim::text::names;
 use whitewater_sim::trace::{DiskState, Record};
 use whitewater_sim::verdict::Verdict;
 

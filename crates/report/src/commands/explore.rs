@@ -14,8 +14,8 @@ use whitewater_campaign::explore::{End, Explored, Outcome};
 use whitewater_check::exemptions::{Exemptions, Waiver};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::explore::{Bounds, Grain, Reached};
-use whitewater_sim::plan::Plan;
 
 /// The value of `format` in this JSON.
 const FORMAT: &str = "whitewater/explored";

@@ -15,8 +15,8 @@ use whitewater_campaign::failure::counterpart;
 use whitewater_campaign::replay::Replay;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::finding::Finding;
-use whitewater_sim::ladder::Parting;
-use whitewater_sim::scenario::found::Found;
+use whitewater_scenario::ladder::Parting;
+use whitewater_scenario::scenario::found::Found;
 
 /// The value of `format` in this JSON.
 const FORMAT: &str = "whitewater/replay";

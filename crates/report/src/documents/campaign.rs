@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::group::Group;
 use whitewater_campaign::summary::{Limit, Summary};
-use whitewater_sim::plan::Bound;
+use whitewater_scenario::plan::Bound;
 
 /// The document of a campaign. `restore` checks its format and version before it reads the rest.
 #[derive(Serialize, Deserialize)]

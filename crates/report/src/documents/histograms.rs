@@ -5,7 +5,7 @@ use crate::encoding::big_numbers::Exact;
 use crate::sections::measures::Numbers;
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::PerRun;
-use whitewater_sim::measure::Histogram;
+use whitewater_scenario::measure::Histogram;
 
 /// A histogram. Its minimum and maximum are stored elsewhere.
 #[derive(Serialize, Deserialize)]

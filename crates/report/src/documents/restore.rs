@@ -32,11 +32,11 @@ use whitewater_campaign::why::Story;
 use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
+use whitewater_scenario::family::Family;
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::{Bound, PROGRAM};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::administered::{Orders, Outcomes};
-use whitewater_sim::family::Family;
-use whitewater_sim::measure::{Histogram, Measure};
-use whitewater_sim::plan::{Bound, PROGRAM};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::{Measured, Verdict};
 
 #[derive(Deserialize)]

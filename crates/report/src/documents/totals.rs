@@ -4,7 +4,7 @@ use crate::sections::totals::Tally;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::Totals;
-use whitewater_sim::family::Family;
+use whitewater_scenario::family::Family;
 
 #[derive(Debug, Serialize)]
 pub(super) struct SummaryJson {

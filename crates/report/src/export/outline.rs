@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 use whitewater_campaign::why::Line;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::TimelineAct;
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::expectations::span;
-use whitewater_sim::plan::TimelineAct;
-use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{Record, What};
 
 /// The most events in an overview.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
-use whitewater_sim::measure::Measure;
+use whitewater_scenario::measure::Measure;
 
 const SCRIPT: &str = concat!(include_str!("../../page/run/data.js"), include_str!("../../page/campaign.js"));
 const STYLE: &str = concat!(include_str!("../../page/base.css"), include_str!("../../page/campaign.css"));

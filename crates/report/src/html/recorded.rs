@@ -7,9 +7,9 @@ use whitewater_campaign::film::{Film, film_in_full, film_until};
 use whitewater_campaign::shrink::needs_of_capsule;
 use whitewater_campaign::why::{Story, why};
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::found::Found;
 use whitewater_sim::verdict::Verdict;
 
 /// The largest number of steps to show after a violation.

@@ -10,9 +10,9 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use whitewater_campaign::film::tape::is_sent;
 use whitewater_check::observe::Kind;
+use whitewater_scenario::plan::TimelineAct;
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
-use whitewater_sim::plan::TimelineAct;
-use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{Record, What};
 
 /// The columns for the numeric details of a record.

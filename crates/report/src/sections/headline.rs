@@ -7,8 +7,8 @@ use whitewater_campaign::group::Group;
 use whitewater_campaign::why::Story;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Class, Property};
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
-use whitewater_sim::scenario::found::Found;
 use whitewater_sim::verdict::{Measured, Verdict};
 
 /// The heading of an unmet expectation.
@@ -95,7 +95,7 @@ pub(crate) fn fact_lines(finding: &Finding, story: &Story) -> Page {
         page.plain(format!("  {}", fact.text));
         // A fault carries the number of its node's last step, which may precede the other fact.
         let when = match fact.at.step < latest {
-            true => format!(" (at {})", whitewater_sim::text::span(fact.at.time)),
+            true => format!(" (at {})", whitewater_scenario::text::span(fact.at.time)),
             false => format!(" (step {})", grouped(fact.at.step)),
         };
         latest = latest.max(fact.at.step);

@@ -4,8 +4,8 @@ use crate::text::format::counted;
 use crate::text::styled::{Page, Style};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use whitewater_scenario::measure::{Histogram, Measure, Unit};
 use whitewater_sim::expectations::amount;
-use whitewater_sim::measure::{Histogram, Measure, Unit};
 
 /// The numbers of a measure, in its own unit.
 #[derive(Debug, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use crate::text::styled::{Flow, Page, Style, listed};
 use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::summary::{Standing, Summary};
 use whitewater_check::markers::Marker;
-use whitewater_sim::plan::Expect;
+use whitewater_scenario::plan::Expect;
 
 /// The widths of the columns that depend on the requested scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,9 +10,9 @@ use whitewater_campaign::group::Smaller;
 use whitewater_campaign::shrink::{Shrunk, Size};
 use whitewater_campaign::why::Story;
 use whitewater_check::property::Property;
+use whitewater_scenario::plan::{Due, Plan, TimelineAct};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::expectations::span;
-use whitewater_sim::plan::{Due, Plan, TimelineAct};
-use whitewater_sim::scenario::Scenario;
 
 /// The value of `format` in this JSON.
 const FORMAT: &str = "whitewater/shrink";

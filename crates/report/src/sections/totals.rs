@@ -175,7 +175,7 @@ fn plural(count: u64, noun: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::family::Family;
+    use whitewater_scenario::family::Family;
 
     #[test]
     fn the_last_line_names_only_what_there_is() {

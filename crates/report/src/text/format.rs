@@ -1,7 +1,7 @@
 //! Numbers, lists and texts from files, prepared for people.
 
 use unicode_width::UnicodeWidthStr;
-use whitewater_sim::scenario::steers;
+use whitewater_scenario::scenario::steers;
 
 /// A number with commas between thousands, such as `18,904`.
 #[must_use]

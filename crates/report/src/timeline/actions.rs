@@ -3,10 +3,10 @@
 //! The text is about the plan of one run: every random choice is already made.
 
 use crate::text::format::printable;
+use whitewater_scenario::plan::{Act, TimelineAct, Traffic};
 use whitewater_sim::administered::Administered;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::span;
-use whitewater_sim::plan::{Act, TimelineAct, Traffic};
 use whitewater_sim::trace::{Record, What};
 
 /// The line for act `number`, counted from 1: the act, its nodes, its duration and its note. `found` is the set of
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
     use whitewater_check::observe::Kind;
     use whitewater_check::types::NodeId;
-    use whitewater_sim::plan::{Direction, Due, Interference, MessagePick, Target};
+    use whitewater_scenario::plan::{Direction, Due, Interference, MessagePick, Target};
     use whitewater_sim::trace::Shape;
 
     fn entry(act: Act, note: Option<&str>) -> TimelineAct {

@@ -2,9 +2,9 @@
 
 use crate::timeline::event_fields::part;
 use whitewater_check::observe::{Kind, Role};
+use whitewater_scenario::plan::Direction;
+use whitewater_scenario::text::{names, rate, span};
 use whitewater_sim::decoded::{LinkState, Partition, Payload, TraceEvent, TracedMessage};
-use whitewater_sim::plan::Direction;
-use whitewater_sim::text::{names, rate, span};
 use whitewater_sim::trace::{DiskState, Record, Shape};
 use whitewater_sim::words::Transferred;
 

@@ -5,9 +5,9 @@ use serde::ser::{SerializeMap, Serializer};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::Direction;
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::decoded::{LinkState, Partition, Payload, RequestId, TraceEvent, TracedMessage};
-use whitewater_sim::plan::Direction;
-use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{DiskState, Record, Shape};
 use whitewater_sim::words::Transferred;
 

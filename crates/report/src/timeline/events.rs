@@ -9,8 +9,8 @@ use crate::timeline::node_states::{Full, States};
 use crate::timeline::text::{is_everywhere, text_at};
 use serde::Serialize;
 use whitewater_campaign::film::Film;
+use whitewater_scenario::plan::TimelineAct;
 use whitewater_sim::decoded::LinkState;
-use whitewater_sim::plan::TimelineAct;
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::verdict::{Outcome, Verdict};
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::iter::once;
 use whitewater_check::finding::Finding;
 use whitewater_check::types::{At, Nanos};
-use whitewater_sim::plan::TimelineAct;
-use whitewater_sim::text::names;
+use whitewater_scenario::plan::TimelineAct;
+use whitewater_scenario::text::names;
 use whitewater_sim::trace::{LogLine, NodeLog, Record, What};
 
 /// The number of lines that are shown by default.

@@ -6,10 +6,10 @@ use std::borrow::Cow;
 use whitewater_campaign::why::{Line, Story};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, NodeId};
+use whitewater_scenario::plan::TimelineAct;
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::administered::Administered;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::plan::TimelineAct;
-use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{Record, What};
 
 /// A fault, an act of the timeline, an election, or the end of a transfer.
@@ -116,7 +116,7 @@ fn text(records: &[Record], place: usize, timeline: &[TimelineAct]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::plan::{Act, Direction, Due, Target};
+    use whitewater_scenario::plan::{Act, Direction, Due, Target};
     use whitewater_sim::trace::{DiskState, Shape};
 
     fn record(time: u64, node: u8, what: What) -> Record {

@@ -11,8 +11,8 @@ use whitewater_campaign::film::{Film, Moment};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::contents::Content;
-use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::words::HardState;
 

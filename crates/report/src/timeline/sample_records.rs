@@ -2,7 +2,7 @@
 
 use whitewater_check::observe::{Kind, MessageName, Role};
 use whitewater_check::types::NodeId;
-use whitewater_sim::plan::Direction;
+use whitewater_scenario::plan::Direction;
 use whitewater_sim::trace::{DiskState, Record, Shape, What};
 
 /// Every kind of record, each with details that are zero, equal and different.

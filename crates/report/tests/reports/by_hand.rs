@@ -7,10 +7,10 @@ use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
 use whitewater_report::subject::{Asked, Subject};
-use whitewater_sim::family::Family;
-use whitewater_sim::measure::{Histogram, Measure};
-use whitewater_sim::plan::{Bound, Expect, Plan};
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::family::Family;
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::{Bound, Expect, Plan};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::verdict::{Measured, Settling, Verdict};
 

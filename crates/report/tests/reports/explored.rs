@@ -3,8 +3,8 @@
 use whitewater_campaign::explore::{End, Explored};
 use whitewater_report::explored::Report;
 use whitewater_report::json::Env;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::explore::{Bounds, Grain};
-use whitewater_sim::scenario::Scenario;
 
 #[test]
 fn an_incomplete_search_counts_unvisited_states_and_does_not_extrapolate() {

@@ -16,7 +16,7 @@ use whitewater_report::json::{End, Env};
 use whitewater_report::subject::Subject;
 use whitewater_report::words::grouped;
 use whitewater_report::{github, junit, markdown};
-use whitewater_sim::plan::Bound;
+use whitewater_scenario::plan::Bound;
 use whitewater_sim::verdict::Verdict;
 
 /// What would be markup in each of the forms.

@@ -8,9 +8,9 @@ use whitewater_campaign::why::Story;
 use whitewater_check::property::Property;
 use whitewater_report::failure::Shown;
 use whitewater_report::replayed::Replayed;
-use whitewater_sim::ladder::Parting;
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::Found;
+use whitewater_scenario::ladder::Parting;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::Found;
 
 fn found() -> Found {
     Found {

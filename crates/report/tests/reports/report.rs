@@ -13,7 +13,7 @@ use whitewater_report::failure::{Shown, blocks};
 use whitewater_report::json::{Document, End, Env};
 use whitewater_report::line::Columns;
 use whitewater_report::trace::Form;
-use whitewater_sim::plan::Bound;
+use whitewater_scenario::plan::Bound;
 use whitewater_sim::trace::{Record, What};
 use whitewater_sim::verdict::{Measured, Settling, Verdict};
 

@@ -11,13 +11,13 @@ mod scripted;
 mod session;
 mod workload;
 
-use crate::chance::{Key, Keys, Purpose, between};
-use crate::plan::{ClientPlan, Pace};
 use reads::Reads;
 use session::Session;
 use std::ops::Range;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::chance::{Key, Keys, Purpose, between};
+use whitewater_scenario::plan::{ClientPlan, Pace};
 use workload::Known;
 
 /// How many hints in a row a request follows before its client waits.

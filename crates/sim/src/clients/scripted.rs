@@ -1,10 +1,10 @@
 //! Clients that a scenario controls request by request, with `Act::Ask`. They follow no hints and never retry by
 //! themselves.
 
-use crate::chance::Keys;
 use crate::clients::{Asked, Clients, Kind, workload};
-use crate::plan::Ask;
 use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::chance::Keys;
+use whitewater_scenario::plan::Ask;
 
 impl Clients {
     /// Lets the client with this number send a request to `to`, where it arrives at once. Returns `None` if the client

@@ -1,8 +1,8 @@
 //! Tests what clients do when a node answers, refuses, or stays silent.
 
 use super::*;
-use crate::chance::Chance;
-use crate::distribution::Distribution;
+use whitewater_scenario::chance::Chance;
+use whitewater_scenario::distribution::Distribution;
 
 const MS: Nanos = 1_000_000;
 

@@ -4,10 +4,10 @@
 //! client nor a delay changes it. Each write stores the number of its own command, so no two writes store the same
 //! value. A compare-and-set expects the value that its client saw last.
 
-use crate::chance::{Key, between};
-use crate::plan::{Ask, ClientPlan};
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::Command;
+use whitewater_scenario::chance::{Key, between};
+use whitewater_scenario::plan::{Ask, ClientPlan};
 
 /// The addresses of the draws for one operation.
 const WHAT: u64 = 0;
@@ -75,7 +75,7 @@ fn which_key(plan: &ClientPlan, draw: u64) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::{Chance, Purpose};
+    use whitewater_scenario::chance::{Chance, Purpose};
 
     fn many(plan: &ClientPlan) -> Vec<Operation> {
         let key = Key::new(1, Purpose::Client, 0);

@@ -3,15 +3,15 @@
 //! Clients are outside of the cluster. No partition separates a client from a node, but its messages take time and may
 //! be lost.
 
-use crate::chance::mix;
 use crate::clients::{Asked, Patience, Request, Says};
 use crate::contract_types::{Leases, breach};
 use crate::environment::{Answer, Environment, command_detail};
-use crate::plan::Plan;
 use crate::queue::event::Scheduled;
 use crate::record::trace::What;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
+use whitewater_scenario::chance::mix;
+use whitewater_scenario::plan::Plan;
 
 impl Environment {
     /// Tells the checks which nodes are configured for ReadIndex or leases.

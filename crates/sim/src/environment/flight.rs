@@ -8,11 +8,11 @@ use crate::environment::Environment;
 use crate::net::intercept::Judgement;
 use crate::net::network::Fate;
 use crate::net::payloads::Sent;
-use crate::plan::MessagePick;
 use crate::queue::event::Scheduled;
 use crate::record::trace::{Detail, UNTOLD, What};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Index, Nanos, NodeId};
+use whitewater_scenario::plan::MessagePick;
 
 /// How many messages may be on their way at once. A run with more is given up.
 pub(crate) const MOST_IN_FLIGHT: usize = 1 << 18;

@@ -9,21 +9,16 @@ pub(crate) mod flight;
 pub(crate) mod step;
 pub(crate) mod storage;
 
-use crate::chance::{Keys, Purpose};
 use crate::clients::{Clients, Request, Says};
 use crate::contract_types::{Alarm, Leases};
-use crate::distribution::Distribution;
 use crate::environment::connection::Connections;
 use crate::environment::flight::{Envelope, MOST_SENT};
-use crate::family::Family;
 use crate::net::intercept::Interceptor;
 use crate::net::network::Network;
 use crate::net::payloads::Sent;
 use crate::node::clock::Clock;
 use crate::node::process::{Effect, Process};
 use crate::node::states::{Outcome, States};
-use crate::plan::{CrashLeaves, Plan, Timing};
-use crate::predicate::Aspects;
 use crate::queue::EventQueue;
 use crate::queue::event::Scheduled;
 use crate::queue::slab::Slab;
@@ -41,6 +36,11 @@ use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation};
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
+use whitewater_scenario::chance::{Keys, Purpose};
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::family::Family;
+use whitewater_scenario::plan::{CrashLeaves, Plan, Timing};
+use whitewater_scenario::predicate::Aspects;
 
 /// How many entries all logs and messages may hold before a run is given up: half a gigabyte if an entry takes 32
 /// bytes.

@@ -7,7 +7,6 @@ use crate::contract_types::{Alarm, HardState, Transferred};
 use crate::environment::flight::{Envelope, message_detail};
 use crate::environment::{Environment, command_detail};
 use crate::node::process::live;
-use crate::predicate::Aspects;
 use crate::record::admin_requests::Administered;
 use crate::record::trace::{Detail, What};
 use whitewater_check::checks::TransferClaim;
@@ -15,6 +14,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;
 use whitewater_check::types::{At, Command, Nanos, NodeId};
+use whitewater_scenario::predicate::Aspects;
 
 /// Members that are not joint, as [`Administered::members`] reads them.
 fn members_detail(members: Membership) -> Detail {

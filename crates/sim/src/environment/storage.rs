@@ -4,14 +4,14 @@ use crate::contract_types::{HardState, Snapshot, StateName};
 use crate::environment::Environment;
 use crate::node::disk::Condition;
 use crate::node::disk::metadata::Update;
-use crate::plan::CrashLeaves;
-use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::contents::Content;
 use crate::record::trace::{Detail, What};
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
+use whitewater_scenario::plan::CrashLeaves;
+use whitewater_scenario::predicate::Aspects;
 
 impl Environment {
     pub(crate) fn write(

@@ -36,12 +36,12 @@ pub use sample::Sample;
 
 use crate::explore::state::State;
 use crate::explore::step_cache::Known;
-use crate::plan::Plan;
 use crate::replica::{System, Unsupported};
 use std::fmt;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::Plan;
 
 /// How often things may happen in one schedule. Any message may come late or never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -1,12 +1,12 @@
 //! The model that is explored: an environment in which nothing happens by itself.
 
-use crate::distribution::Distribution;
 use crate::explore::Happens;
-use crate::plan::{
+use whitewater_check::types::Nanos;
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::plan::{
     Act, Ask, ClockPlan, CrashLeaves, DiskPlan, Due, Interference, LinkPlan, MessagePick, NetworkPlan, Plan,
     TimelineAct, Timing,
 };
-use whitewater_check::types::Nanos;
 
 /// The time between two choices.
 pub(super) const MILLISECOND: Nanos = 1_000_000;

@@ -1,10 +1,10 @@
 //! Random schedules within the bounds. They run in a real cluster, and skip no step and merge no states, so
 //! they test the fingerprints of a system and identify its behaviour.
 
-use crate::chance::mix;
 use crate::explore::trial::Trial;
 use crate::explore::{Bounds, Choice, Happens, Reached, Table, fingerprint};
 use crate::replica::{System, Unsupported};
+use whitewater_scenario::chance::mix;
 
 /// The length limit of a schedule, per node.
 const EVENTS_PER_NODE: usize = 16;

@@ -4,13 +4,13 @@ use crate::explore::model;
 use crate::explore::state::{Flying, State};
 use crate::explore::trial::{Step, Trial};
 use crate::explore::{Bounds, Choice, Grain, Happens, LAST_EFFECT, Table};
-use crate::plan::{MEMBERS, Plan};
 use crate::replica::{System, Unsupported};
 use crate::world::systems::{Systems, unforceable};
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::{MEMBERS, Plan};
 
 /// How many steps are remembered that do something, at about 300 bytes each. Of the others there may be three times as many,
 /// at 20 bytes each.

@@ -4,8 +4,8 @@ use crate::environment::flight::Envelope;
 use crate::explore::model::{CLIENT, MILLISECOND, WRITE, act, all_nodes, time_before};
 use crate::explore::trial::{Trial, effects_before_crash};
 use crate::explore::{About, Choice, Happens};
-use crate::plan::{Act, MessagePick, Messages, Plan, Target, Traffic};
 use crate::replica::System;
+use whitewater_scenario::plan::{Act, MessagePick, Messages, Plan, Target, Traffic};
 
 /// A schedule as a scenario, in the surroundings of the explorer. The last event is not run, because it may
 /// hang an external program.

@@ -4,7 +4,6 @@ use crate::environment::flight::Envelope;
 use crate::explore::ledger::{Ledger, Reached};
 use crate::explore::state::{Flying, Node, Shared, State};
 use crate::explore::{About, Bounds, Choice, Happens, LAST_EFFECT, fingerprint, model, observe};
-use crate::plan::Plan;
 use crate::queue::event::Scheduled;
 use crate::record::trace::{Keep, What};
 use crate::replica::{Replica, System, Unsupported};
@@ -15,6 +14,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::Plan;
 
 /// After how many effects a process crashes that is to crash after the last one.
 pub(super) const ALL_EFFECTS: u32 = 1_000;

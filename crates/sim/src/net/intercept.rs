@@ -7,9 +7,9 @@
 //! force. Interceptions do not change the fates of other messages, because each fate is drawn at an address of its own.
 
 use crate::net::stragglers::Stragglers;
-use crate::plan::{Interference, MessagePick};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::plan::{Interference, MessagePick};
 
 /// One interception in force.
 #[derive(Clone, Copy, Debug)]

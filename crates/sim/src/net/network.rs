@@ -5,11 +5,11 @@
 //! and 24 about the delay. A cut link loses every message that is sent or would arrive while it is cut. Messages on one
 //! link may overtake each other, unless the scenario asks for connections that keep order (`environment::connection`).
 
-use crate::chance::{Chance, Key, Keys, between, mix};
-use crate::plan::{Direction, LinkPlan, NetworkPlan};
 use crate::ratio::scaled;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::chance::{Chance, Key, Keys, between, mix};
+use whitewater_scenario::plan::{Direction, LinkPlan, NetworkPlan};
 
 /// A reordered message travels this many times its drawn delay.
 const HELD_BACK: u64 = 4;
@@ -286,8 +286,8 @@ fn node_set(nodes: usize, member: impl Fn(NodeId) -> bool) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::Purpose;
-    use crate::distribution::Distribution;
+    use whitewater_scenario::chance::Purpose;
+    use whitewater_scenario::distribution::Distribution;
 
     const APPEND: MessageInfo = MessageInfo {
         kind: Kind::AppendEntries,

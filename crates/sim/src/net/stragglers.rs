@@ -1,8 +1,8 @@
 //! The `straggle` faults in force, and the kinds of messages that they can choose from.
 
-use crate::plan::{Endpoint, Interference, MessagePick};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::plan::{Endpoint, Interference, MessagePick};
 
 /// One `straggle` in force.
 #[derive(Debug)]

@@ -3,10 +3,10 @@
 //! Timers run on it: a process that asks for 150 ms gets 150 ms of its own clock. A new rate applies only to timers
 //! that are set after the change.
 
-use crate::chance::{Key, between};
-use crate::plan::ClockPlan;
 use crate::ratio::{scaled, scaled_up};
 use whitewater_check::types::Nanos;
+use whitewater_scenario::chance::{Key, between};
+use whitewater_scenario::plan::ClockPlan;
 
 /// The rate of virtual time itself, in parts per million.
 pub(crate) const TRUE_RATE: u32 = 1_000_000;
@@ -73,9 +73,9 @@ impl Clock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::Purpose;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
+    use whitewater_scenario::chance::Purpose;
 
     const DAY: Nanos = 86_400_000_000_000;
 

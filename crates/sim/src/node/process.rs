@@ -1,18 +1,18 @@
 //! A process: the part of a node that is neither its replica nor its state machine. It has an inbox, timers, a clock
 //! and a disk, and knows whether it runs and what it waits for.
 
-use crate::chance::{Key, Keys, Purpose, between};
 use crate::clients::Request;
 use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Transferred};
 use crate::node::clock::Clock;
 use crate::node::disk::Disk;
 use crate::node::disk::metadata::Update;
-use crate::plan::Timing;
 use crate::queue::fifo::Fifo;
 use whitewater_check::checks::TransferClaim;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::chance::{Key, Keys, Purpose, between};
+use whitewater_scenario::plan::Timing;
 
 /// An event that waits in an inbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,11 +6,11 @@
 //! restores a snapshot and applies the entries after it. A rolling hash identifies the state. It covers every command
 //! that took effect, and its result.
 
-use crate::chance::mix;
 use std::cmp::Ordering;
 use whitewater_check::checks::State;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Index};
+use whitewater_scenario::chance::mix;
 
 /// One state machine.
 #[derive(Clone, Debug, Default)]

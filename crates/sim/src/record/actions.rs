@@ -7,11 +7,11 @@
 //! left on disks, and how fast clocks ran. A run has a story only if its settings ask for one.
 
 use crate::net::network::Fate;
-use crate::plan::{Act, Ask, Due, Interference, MessagePick, Target, TimelineAct};
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId, Term};
+use whitewater_scenario::plan::{Act, Ask, Due, Interference, MessagePick, Target, TimelineAct};
 
 /// The acts that make a run happen again without random draws.
 #[derive(Clone, Debug, Default)]

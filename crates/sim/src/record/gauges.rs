@@ -2,9 +2,9 @@
 //!
 //! They only observe. They stop when the cluster settles, so that a measure covers only the time of faults.
 
-use crate::measure::{Histogram, Measure};
 use whitewater_check::observe::{Kind, MessageInfo, Role};
 use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::measure::{Histogram, Measure};
 
 /// The gauges of one run.
 #[derive(Clone, Debug, Default)]

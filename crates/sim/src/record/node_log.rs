@@ -1,8 +1,8 @@
 //! The diagnostic lines that nodes log. They are kept beside the trace and are not part of the digest.
 
-use crate::scenario::steers;
 use std::collections::VecDeque;
 use whitewater_check::types::At;
+use whitewater_scenario::scenario::steers;
 
 /// Longer lines are cut.
 const MAX_LINE_CHARS: usize = 2_000;

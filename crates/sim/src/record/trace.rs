@@ -3,9 +3,9 @@
 //! A run keeps records only if its settings ask for them, and they become text only when they are shown. To see what
 //! led to a failure, run the same seed again with a trace: equal seeds give equal runs.
 
-use crate::plan::Direction;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{At, Index, NodeId, Term};
+use whitewater_scenario::plan::Direction;
 
 pub use crate::record::node_log::{LogLine, NodeLog};
 

@@ -33,12 +33,12 @@ pub mod effects;
 pub use crate::contract_types::TornRecord;
 
 use crate::contract_types::{HardState, Snapshot, Timer, Transferred};
-use crate::plan::SystemConfig;
 use crate::replica::effects::Effects;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observe};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Nanos, NodeId};
+use whitewater_scenario::plan::SystemConfig;
 
 /// A configured Raft implementation: the factory for its nodes.
 pub trait System: Sized {

@@ -3,10 +3,10 @@
 //! Capsules, campaign folders and known failures store the keys, so their text never changes.
 //! [`ExpectationKind::of`] is the only function that interprets that text.
 
-use crate::measure::Measure;
-use crate::plan::Quantifier;
 use crate::verdict::{JUDGE_DECIDES, Measured, PROBE_OMITTED, SETTLES, SETTLES_IF_IT_CAN};
 use std::fmt;
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::plan::Quantifier;
 
 const TIMELINE_RUNS: &str = "every act of the timeline comes due";
 const TERMINATES: &str = "comes to an end";

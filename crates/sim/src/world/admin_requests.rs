@@ -3,13 +3,9 @@
 //! A membership change addressed to the leader is retried until it completes, because the leader may change.
 //! Several changes may be pending at once.
 
-use crate::chance::Key;
-use crate::family::Family;
 use crate::node::disk::Condition;
 use crate::node::process::Input;
-use crate::plan::{Act, Change, Order, Target};
 use crate::replica::System;
-use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::faults::Sequel;
 use crate::world::faults::targets::draw_some;
@@ -18,6 +14,10 @@ use crate::world::scene::Scene;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
+use whitewater_scenario::chance::Key;
+use whitewater_scenario::family::Family;
+use whitewater_scenario::plan::{Act, Change, Order, Target};
+use whitewater_scenario::text::nodes_of;
 
 /// A change that the administrator waits for.
 #[derive(Clone, Copy, Debug)]

@@ -1,10 +1,8 @@
 //! Measures each expectation at the end of a run.
 
-pub use crate::text::span;
 pub use crate::verdict::{JUDGE_DECIDES, SETTLES, SETTLES_IF_IT_CAN};
+pub use whitewater_scenario::text::span;
 
-use crate::measure::{Histogram, Measure, Unit};
-use crate::plan::{Bound, Expect, Quantifier};
 use crate::replica::System;
 use crate::verdict::Measured;
 use crate::verdict::kind::ExpectationKind;
@@ -12,6 +10,8 @@ use crate::world::World;
 use crate::world::failures::expects_violation;
 use crate::world::watch::Expected;
 use whitewater_check::property::Property;
+use whitewater_scenario::measure::{Histogram, Measure, Unit};
+use whitewater_scenario::plan::{Bound, Expect, Quantifier};
 
 impl<S: System> World<S> {
     /// Measures every expectation of the plan, and those that every run has: that all acts of the timeline came due, if

@@ -2,7 +2,6 @@
 //!
 //! The checkers do this for protocol invariants. This module does it for what ends a run.
 
-use crate::plan::{Expect, Plan, Quantifier};
 use crate::replica::System;
 use crate::verdict::Measured;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
@@ -11,6 +10,7 @@ use std::ops::BitOr;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::{Class, Property};
+use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 
 /// The failures that count against a run.
 pub(crate) struct Failures {

@@ -3,7 +3,6 @@
 //! Nodes may use different configurations while the members change. The world asks the replicas, and never the checks, so
 //! that a run is the same without them. In a cluster that never changes its members, every node is one.
 
-use crate::plan::Plan;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::admin_requests::Wish;
@@ -11,6 +10,7 @@ use crate::world::liveness::configurations::Committed;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, NodeId, Term};
+use whitewater_scenario::plan::Plan;
 
 /// What the world knows about the members of the cluster.
 #[derive(Debug)]

@@ -26,8 +26,6 @@ use crate::environment::flight::Envelope;
 use crate::net::payloads::Payloads;
 use crate::node::disk::Condition;
 use crate::node::process::{Due, Input};
-use crate::plan::Plan;
-use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::trace::{Detail, What};
 use crate::replica::effects::Effects;
@@ -49,6 +47,8 @@ use crate::world::watch::Watch;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::predicate::Aspects;
 
 /// A cluster of one system and everything around it.
 pub(crate) struct World<S: System> {

@@ -1,9 +1,9 @@
 //! Adds what happens in the world to the [`Story`](crate::record::actions::Story) of a run, if it has one.
 
-use crate::plan::{Act, Target};
 use crate::replica::System;
 use crate::world::World;
 use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::plan::{Act, Target};
 
 impl<S: System> World<S> {
     /// Adds an act that is done to nodes now.

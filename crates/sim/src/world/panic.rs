@@ -8,7 +8,6 @@
 //! Only a panic hook learns where a panic happened. A hook that calls [`note_place`] adds that place to the finding.
 
 use crate::contract_types::BREACH;
-use crate::plan::SystemConfig;
 use crate::replica::{Replica, System, Unsupported};
 use crate::world::World;
 use std::any::Any;
@@ -17,6 +16,7 @@ use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, resume_unwind};
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::{Class, Property};
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::SystemConfig;
 
 /// How many entries of a log are read again at most, counted from its end.
 const MOST_READ: usize = 1 << 20;

@@ -1,10 +1,10 @@
 //! The outcome of each admin request of a scenario, judged by elections and the committed log rather than
 //! by what nodes report. Only refusals and aborts are taken from nodes.
 
-use crate::plan::Change;
 use crate::record::admin_requests::Orders;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::plan::Change;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Transfer {

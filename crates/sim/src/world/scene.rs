@@ -9,7 +9,6 @@ pub use crate::contract_types::Leases;
 use crate::environment::Environment;
 use crate::node::disk::{Condition, Disk};
 use crate::node::process::{Process, TimerState};
-use crate::predicate::{self, Predicate};
 use crate::queue::event::Scheduled;
 use crate::record::contents::Content;
 use crate::record::trace::{DiskState, NodeLog};
@@ -23,6 +22,7 @@ use whitewater_check::finding::Findings;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
+use whitewater_scenario::predicate::{self, Predicate};
 
 /// How many entries a step that has not ended may have added to a log that a spectator reads. No step adds that many.
 const LONGEST_STEP: u64 = 1 << 16;

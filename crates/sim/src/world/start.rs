@@ -1,9 +1,6 @@
 //! How a cluster begins, and a node starts or restarts from what its disk holds.
 
-use crate::chance::Purpose;
 use crate::node::disk::Torn;
-use crate::plan::Stored;
-use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::trace::{Detail, What};
 use crate::replica::effects::Effects;
@@ -11,6 +8,9 @@ use crate::replica::{Ability, StartState, System};
 use crate::world::World;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::chance::Purpose;
+use whitewater_scenario::plan::Stored;
+use whitewater_scenario::predicate::Aspects;
 
 impl<S: System> World<S> {
     /// Starts every node and schedules the events of the plan.

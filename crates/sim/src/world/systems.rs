@@ -1,12 +1,12 @@
 //! The configured systems of a cluster: one for each distinct configuration of a node. Usually all nodes share one.
 
-use crate::plan::{Act, MEMBERS, Order, Plan, SystemConfig};
 use crate::replica::{Ability, ElectionTimer, System, Unsupported};
 use crate::world::panic::configured;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::internal::{SystemConfigExt, chaos_actions, timeline_actions};
+use whitewater_scenario::plan::{Act, MEMBERS, Order, Plan, SystemConfig};
 
 /// The system of each node.
 pub(crate) struct Systems<S> {

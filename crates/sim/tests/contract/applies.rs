@@ -3,8 +3,8 @@
 use crate::{MS, N1, Probe, Script, run, times};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Index, NodeId};
+use whitewater_scenario::plan::{Act, Target};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Act, Target};
 use whitewater_sim::replica::Event;
 use whitewater_sim::trace::What;
 

@@ -3,9 +3,9 @@
 use crate::traffic::leads_and_sends;
 use crate::{MS, Probing, RECEIVED, plan, times};
 use whitewater_check::observe::Kind;
-use whitewater_sim::plan::{Act, Plan, Traffic};
+use whitewater_scenario::plan::{Act, Plan, Traffic};
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::{Keep, What};
 use whitewater_sim::verdict::Verdict;
 

@@ -5,13 +5,13 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
-use whitewater_sim::chance::Chance;
-use whitewater_sim::distribution::Distribution;
-use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{
+use whitewater_scenario::chance::Chance;
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::plan::{
     Act, Direction, Due, Interference, LinkPlan, MessagePick, NetworkPlan, Plan, SystemConfig, Target,
     TimelineAct,
 };
+use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{Keep, What};

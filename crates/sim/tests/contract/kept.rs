@@ -2,8 +2,8 @@
 
 use crate::{MS, N1, Probe, Probing, SENT, plan, records};
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::{Act, CrashLeaves};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Act, CrashLeaves};
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::Keep;

@@ -30,13 +30,13 @@ use std::sync::RwLock;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
-use whitewater_sim::chance::Chance;
-use whitewater_sim::distribution::Distribution;
-use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{
+use whitewater_scenario::chance::Chance;
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::plan::{
     Act, ClientPlan, ClockPlan, CrashLeaves, DiskPlan, Due, Expect, LinkPlan, NetworkPlan, Plan,
     SystemConfig, Target, TimelineAct, Timing,
 };
+use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{Keep, Record, What};

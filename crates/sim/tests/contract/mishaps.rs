@@ -5,9 +5,9 @@ use crate::{
 };
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, NodeId};
-use whitewater_sim::distribution::Distribution;
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::plan::{Act, Direction, Expect, LinkPlan, Plan, Target};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Act, Direction, Expect, LinkPlan, Plan, Target};
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{DiskState, Keep, What};

@@ -3,8 +3,8 @@
 use crate::{Probe, Probing, SENT, plan, times};
 use std::cell::Cell;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::{Plan, SystemConfig};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Plan, SystemConfig};
 use whitewater_sim::replica::{Event, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::Keep;

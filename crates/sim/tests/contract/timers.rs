@@ -3,9 +3,9 @@
 use crate::{MS, Probe, SENT, records, run, times};
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
-use whitewater_sim::chance::between;
+use whitewater_scenario::chance::between;
+use whitewater_scenario::plan::{Act, Target};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Act, Target};
 use whitewater_sim::replica::Event;
 use whitewater_sim::trace::What;
 use whitewater_sim::verdict::Verdict;

@@ -3,8 +3,10 @@
 use crate::{MS, N1, Probe, Probing, RECEIVED, plan, run, run_for, times};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::{
+    Act, Direction, Interference, MessagePick, Messages, Nth, Plan, Target, Traffic,
+};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Act, Direction, Interference, MessagePick, Messages, Nth, Plan, Target, Traffic};
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{Keep, Shape, What};

@@ -2,8 +2,8 @@
 
 use crate::{MS, Probing, idle, leads_after_sync, plan, run, times};
 use whitewater_check::types::NodeId;
-use whitewater_sim::plan::{Act, Due, Expect, Plan, Target, TimelineAct};
-use whitewater_sim::predicate::Predicate;
+use whitewater_scenario::plan::{Act, Due, Expect, Plan, Target, TimelineAct};
+use whitewater_scenario::predicate::Predicate;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{Keep, What};
 use whitewater_sim::verdict::Measured;

@@ -3,9 +3,9 @@
 use crate::{N1, Probe, Probing, SENT, plan, records};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Entry, NodeId};
+use whitewater_scenario::plan::{Act, CrashLeaves};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::{Bounds, Choice, Grain};
-use whitewater_sim::plan::{Act, CrashLeaves};
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::Keep;

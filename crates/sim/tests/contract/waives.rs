@@ -2,8 +2,8 @@
 
 use crate::{Probe, Probing, plan};
 use whitewater_check::property::Property;
+use whitewater_scenario::plan::{Expect, SystemConfig};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{Expect, SystemConfig};
 use whitewater_sim::replica::{Event, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::Verdict;

@@ -21,8 +21,8 @@ use std::rc::Rc;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::words::{HardState, NotLeader, Timer};
 

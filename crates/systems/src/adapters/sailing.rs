@@ -28,8 +28,8 @@ use std::time::Duration;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
+use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::words::{HardState, NotLeader, Timer};
 

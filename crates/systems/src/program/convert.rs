@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry, NodeId};
-use whitewater_sim::text::nodes_of;
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::words::{Snapshot, StateName};
 
 /// The commands of higher client numbers encode configurations.

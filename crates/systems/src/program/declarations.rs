@@ -5,7 +5,7 @@ use crate::program::protocol::Hello;
 use std::fmt::Display;
 use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::{Class, Property};
-use whitewater_sim::predicate::nearest;
+use whitewater_scenario::predicate::nearest;
 
 /// The invariants that the program waives, or the reason why it may not.
 pub(super) fn waived(hello: &Hello) -> Result<Vec<Property>, String> {

@@ -3,9 +3,9 @@
 use crate::program::protocol::{Answer, is_object};
 use serde::Deserialize;
 use std::panic::resume_unwind;
+use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::scenario::steers;
 use whitewater_sim::culprit::Blame;
-use whitewater_sim::predicate::nearest;
-use whitewater_sim::scenario::steers;
 
 /// The longest part of a line that is quoted.
 pub(super) const QUOTED: usize = 200;

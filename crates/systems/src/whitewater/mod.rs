@@ -43,9 +43,9 @@ use whitewater_raft::node::{Node, Refused};
 use whitewater_raft::quorum::majority;
 use whitewater_raft::rules::{FeatureRules, Rules};
 use whitewater_raft::types as raft;
+use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::words::{HardState, NotLeader, Timer, Transferred};
 

@@ -5,7 +5,7 @@ use crate::whitewater::bugs;
 use whitewater_check::types::Nanos;
 use whitewater_raft::features::Features;
 use whitewater_raft::types::NodeId;
-use whitewater_sim::plan::{MEMBERS, SystemConfig};
+use whitewater_scenario::plan::{MEMBERS, SystemConfig};
 use whitewater_sim::replica::{Ability, StartState, Unsupported};
 
 /// The option that disables planted bugs after the given step. It also records every step that a bug affects,

@@ -8,9 +8,9 @@ mod raftlog;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use whitewater_sim::plan::SystemConfig;
+use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::{BROKEN, SYSTEMS};
 

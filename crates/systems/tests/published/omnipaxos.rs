@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
-use whitewater_sim::plan::SystemConfig;
+use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::{Keep, What};
 use whitewater_sim::verdict::{Settling, Verdict};

@@ -1,8 +1,8 @@
 //! Followers of the built-in node catch up under load, and after a wipe if `recover_wiped` is on.
 
 use crate::runs::run;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// Runs three nodes under load, without a settle phase. n3 must commit most of the 400 or so entries.

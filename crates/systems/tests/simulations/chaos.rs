@@ -1,8 +1,8 @@
 //! Chaos that waits for something strikes each time that it begins to be so, and never besides.
 
 use whitewater_check::observe::Role;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::{Keep, Record, What};
 use whitewater_systems::SYSTEMS;
 

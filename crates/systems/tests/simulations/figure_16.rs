@@ -3,11 +3,11 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use whitewater_sim::chance::{Key, Purpose};
-use whitewater_sim::measure::Measure;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::chance::{Key, Purpose};
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::Keep;
 use whitewater_systems::whitewater::Whitewater;
 

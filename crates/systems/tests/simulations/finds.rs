@@ -1,7 +1,7 @@
 //! What was once found wrong with the world itself, kept small, so that it stays mended.
 
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::{Outcome, Settling, Verdict};
 use whitewater_systems::whitewater::Whitewater;
 

@@ -1,9 +1,9 @@
 //! Liveness during membership changes, and expectations at the end of a run.
 
 use crate::runs::{load, run};
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::{Outcome, Settling, Verdict};
 
 fn parse(text: &str) -> Plan {

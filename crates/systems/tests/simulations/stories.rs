@@ -7,11 +7,11 @@ use whitewater_check::types::{Command, NodeId};
 use whitewater_raft::message::Body;
 use whitewater_raft::rules::{self, Rules, Splice, View};
 use whitewater_raft::types::Role;
+use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::{Scenario, Seeds};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::whitewater::{Server, Whitewater};
 

@@ -6,9 +6,9 @@
 //! frequency must be within three standard errors of what the analysis says.
 
 use whitewater_check::observe::Role;
-use whitewater_sim::measure::Measure;
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::trace::{Keep, What};
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::whitewater::Whitewater;

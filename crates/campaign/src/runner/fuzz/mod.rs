@@ -29,8 +29,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::{JoinHandle, spawn};
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 
 /// One scenario of a campaign.
 #[derive(Clone, Debug)]

@@ -3,8 +3,8 @@
 //! The summary itself is not changed, so a resumed or merged campaign is judged on all of its runs.
 
 use crate::runner::summary::{Limit, Standing, Summary};
-use whitewater_sim::plan::Bound;
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::plan::Bound;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::verdict::Measured;
 
 /// A summary, judged with the `min_runs` of its scenario.

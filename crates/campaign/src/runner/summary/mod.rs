@@ -14,12 +14,12 @@ use crate::runner::determinism::Difference;
 use crate::why::Story;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::property::Property;
+use whitewater_scenario::chance::mix;
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::{Bound, Expect, Plan};
 use whitewater_sim::administered::Orders;
-use whitewater_sim::chance::mix;
 use whitewater_sim::expectations::bounded;
 use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::measure::{Histogram, Measure};
-use whitewater_sim::plan::{Bound, Expect, Plan};
 use whitewater_sim::verdict::{Measured, Outcome, Verdict};
 
 /// The result of a scenario over all its runs.

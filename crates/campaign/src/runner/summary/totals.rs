@@ -1,8 +1,8 @@
 //! Counters and histograms over the runs of a scenario.
 
 use whitewater_check::markers::Markers;
-use whitewater_sim::family::Family;
-use whitewater_sim::measure::Histogram;
+use whitewater_scenario::family::Family;
+use whitewater_scenario::measure::Histogram;
 use whitewater_sim::verdict::{Settling, Verdict};
 
 /// Values that are added up over all runs.

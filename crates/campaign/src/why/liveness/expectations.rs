@@ -10,10 +10,10 @@ use crate::why::slice::{Slice, Topic};
 use std::collections::BTreeMap;
 use whitewater_check::observe::Role;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::measure::Measure;
+use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
-use whitewater_sim::measure::Measure;
-use whitewater_sim::plan::Quantifier;
 use whitewater_sim::trace::{DiskState, Record, What};
 use whitewater_sim::verdict::Verdict;
 

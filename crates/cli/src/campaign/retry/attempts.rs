@@ -16,9 +16,9 @@ use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::{Class, Property};
 use whitewater_report::words::counted;
 use whitewater_scenario::internal::from_plan;
-use whitewater_sim::plan::Plan;
-use whitewater_sim::scenario::found::Found;
-use whitewater_sim::scenario::{Scenario, Seeds};
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::found::Found;
+use whitewater_scenario::scenario::{Scenario, Seeds};
 
 /// The steps to spend on variations of a capsule, and the range of their number.
 const VARIATION_STEPS: u64 = 6_000;

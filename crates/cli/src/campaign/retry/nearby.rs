@@ -5,10 +5,10 @@
 //! of fault, and Raft's safety does not depend on timing (§5.6), so a correct Raft passes every variation.
 
 use whitewater_check::types::Nanos;
+use whitewater_scenario::chance::mix;
+use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::internal::{chaos_actions, timeline_actions};
-use whitewater_sim::chance::mix;
-use whitewater_sim::distribution::Distribution;
-use whitewater_sim::plan::{Act, CrashLeaves, Due, Nth, Plan, Traffic};
+use whitewater_scenario::plan::{Act, CrashLeaves, Due, Nth, Plan, Traffic};
 
 const MILLION: u64 = 1_000_000;
 
@@ -109,7 +109,7 @@ impl Draws {
 mod tests {
     use super::*;
     use whitewater_scenario::internal::from_plan;
-    use whitewater_sim::scenario::Scenario;
+    use whitewater_scenario::scenario::Scenario;
 
     fn plan(options: &str, action: &str) -> Plan {
         let text = format!(

@@ -15,8 +15,8 @@ use whitewater_campaign::fuzz::{How, Job};
 use whitewater_check::exemptions::Cause;
 use whitewater_check::property::Property;
 use whitewater_report::caught::{Earlier, Fate};
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::Found;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::Found;
 
 /// The campaign that follows takes the place of nearby schedules.
 const ATTEMPTS: [Attempt; 3] = [Attempt::Recorded, Attempt::Extended, Attempt::OriginalSeed];

@@ -11,7 +11,7 @@ use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_report::internal::basic_gaps;
 use whitewater_report::words::grouped;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;

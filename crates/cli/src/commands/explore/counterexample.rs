@@ -19,12 +19,12 @@ use whitewater_report::explored::Shown;
 use whitewater_report::page::Page;
 use whitewater_report::subject::Asked;
 use whitewater_report::why::Why;
+use whitewater_scenario::plan::{PROGRAM, Plan};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::Seeds;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_sim::explore::fingerprint;
-use whitewater_sim::plan::{PROGRAM, Plan};
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::Seeds;
-use whitewater_sim::scenario::found::Found;
 use whitewater_systems::Listed;
 
 /// How far an earlier capsule is run past its end, in case its violation now comes later.

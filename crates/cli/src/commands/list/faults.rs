@@ -1,7 +1,7 @@
 //! The acts that a timeline can contain, each with its description from the JSON Schema and an example.
 
 use serde_json::Value;
-use whitewater_sim::scenario::{EXAMPLES, schema};
+use whitewater_scenario::scenario::{EXAMPLES, schema};
 
 /// An act with its description and an example.
 pub(crate) struct Fault {
@@ -26,7 +26,7 @@ pub(crate) fn faults() -> Vec<Fault> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::scenario::Scenario;
+    use whitewater_scenario::scenario::Scenario;
 
     fn with_entry(entry: &str) -> String {
         format!(

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::{Class, Property};
 use whitewater_report::list::{Item, document, json_lines, table};
-use whitewater_sim::measure::Measure;
+use whitewater_scenario::measure::Measure;
 use whitewater_systems::Listed;
 use whitewater_systems::bugs::{Bug, needs, planted_in};
 

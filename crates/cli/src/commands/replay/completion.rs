@@ -8,7 +8,7 @@ use rustyline::{Context, Helper};
 use std::fs;
 use std::path::Path;
 use whitewater_campaign::debug::command::{VERBS, Verb};
-use whitewater_sim::scenario::marker_names;
+use whitewater_scenario::scenario::marker_names;
 
 /// The largest number of file names to offer.
 const MOST: usize = 200;

@@ -18,7 +18,7 @@ use whitewater_campaign::debug::command::{Command, Goal};
 use whitewater_campaign::debug::{Answer, Debugger, Input};
 use whitewater_report::debug::{answer, cannot, mistaken, prompt, response};
 use whitewater_report::page::{Page, Style};
-use whitewater_sim::predicate::Mistake;
+use whitewater_scenario::predicate::Mistake;
 
 /// The first line at the prompt.
 const HINT: &str = "  Type `why` for an explanation, `g violation` to jump to it, or `help`.";

@@ -12,8 +12,8 @@ use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};
 use std::slice;
 use whitewater_campaign::capsule::capsule;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::Outcome;
 use whitewater_systems::Listed;
 

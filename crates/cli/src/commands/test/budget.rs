@@ -5,8 +5,8 @@ use crate::error::Error;
 use crate::project::{Profile, Project};
 use std::collections::BTreeSet;
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_sim::plan::{Expect, PROGRAM};
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::plan::{Expect, PROGRAM};
+use whitewater_scenario::scenario::Scenario;
 
 /// The default budget in steps.
 const DEFAULT: u64 = 28_000_000;

@@ -24,8 +24,8 @@ use whitewater_report::internal::SuiteExt;
 use whitewater_report::result::{Suite, TestReport};
 use whitewater_report::subject::{announcement, quoted};
 use whitewater_report::words::counted;
-use whitewater_sim::predicate::nearest;
-use whitewater_sim::scenario::{Seeds, fields};
+use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::scenario::{Seeds, fields};
 use whitewater_systems::Listed;
 
 /// Runs the command `test`.

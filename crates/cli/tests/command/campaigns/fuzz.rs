@@ -12,7 +12,7 @@ use std::sync::atomic::AtomicBool;
 use whitewater_cli::command;
 use whitewater_cli::exit::Exit;
 use whitewater_report::words::counted;
-use whitewater_sim::scenario::{Scenario, Seeds};
+use whitewater_scenario::scenario::{Scenario, Seeds};
 
 /// A bug that a few seeds of a hundred show.
 const BUG: [&str; 2] = ["--bug", "votes-by-index-only"];

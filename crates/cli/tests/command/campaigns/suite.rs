@@ -6,8 +6,8 @@ use crate::exits::plain;
 use serde_json::Value;
 use std::path::Path;
 use std::process::Output;
-use whitewater_sim::measure::{Histogram, Measure};
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::Plan;
 use whitewater_sim::verdict::{Settling, Verdict};
 use whitewater_systems::SYSTEMS;
 

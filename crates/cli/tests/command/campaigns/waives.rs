@@ -12,11 +12,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use whitewater_check::property::Property;
 use whitewater_cli::command;
+use whitewater_scenario::plan::SystemConfig;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::whitewater::Whitewater;
 use whitewater_systems::{Listed, SYSTEMS};
 

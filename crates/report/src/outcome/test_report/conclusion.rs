@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{Standing, Summary};
+use whitewater_scenario::plan::CrashLeaves;
 use whitewater_sim::internal::SILENT_LEADER;
-use whitewater_sim::plan::CrashLeaves;
 
 /// The conclusion of a command. In JSON it is the field `result`.
 #[derive(Debug, Serialize)]

@@ -9,7 +9,7 @@ use crate::text::styled::{Page, Style};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use whitewater_check::property::Property;
-use whitewater_sim::plan::PROGRAM;
+use whitewater_scenario::plan::PROGRAM;
 
 /// The result of one regression test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,10 +13,10 @@ use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::internal::exercised::Check;
 use whitewater_check::markers::Marker;
+use whitewater_scenario::measure::{Histogram, Measure};
+use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::administered::Orders;
 use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::measure::{Histogram, Measure};
-use whitewater_sim::plan::Quantifier;
 
 /// The scenario whose clients only read.
 const READS: &str = "suite/reads";

@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::TimelineAct;
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::plan::TimelineAct;
-use whitewater_sim::text::nodes_of;
 use whitewater_sim::trace::{NodeLog, Record, What};
 
 /// The largest number of nodes that have their own columns.
@@ -381,7 +381,7 @@ fn told(records: &[Record], group: &[usize]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::plan::{Act, Due, Target};
+    use whitewater_scenario::plan::{Act, Due, Target};
 
     fn record(time: u64, step: u32, node: u8, what: What, term: u32, a: u32, b: u32) -> Record {
         let (node, peer, time) = (NodeId(node), NodeId(1), time * 1_000_000);

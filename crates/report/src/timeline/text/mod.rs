@@ -14,9 +14,9 @@ use crate::timeline::text::columns::Table;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::TimelineAct;
 use whitewater_sim::administered::Administered;
 use whitewater_sim::decoded::{LinkState, Payload, TraceEvent, TracedMessage};
-use whitewater_sim::plan::TimelineAct;
 use whitewater_sim::trace::{LogLine, NodeLog, Record, What};
 use whitewater_sim::verdict::Verdict;
 

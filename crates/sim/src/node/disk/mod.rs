@@ -25,13 +25,13 @@
 pub(crate) mod metadata;
 mod written;
 
-use crate::chance::{Key, between};
 use crate::contract_types::{HardState, Snapshot, TornRecord, breach};
-use crate::distribution::Distribution;
 use crate::node::disk::metadata::{Metadata, Update};
 use crate::queue::fifo::Fifo;
 use std::hash::{Hash, Hasher};
 use whitewater_check::types::{Entry, Index, Nanos, Term};
+use whitewater_scenario::chance::{Key, between};
+use whitewater_scenario::distribution::Distribution;
 
 /// One written record. Its entries and its snapshot are stored separately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

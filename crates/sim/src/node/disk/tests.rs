@@ -1,12 +1,12 @@
 //! Unit tests of the disk, and a comparison with a simple disk that replays all its records.
 
 use super::*;
-use crate::chance::Purpose;
 use crate::contract_types::StateName;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use std::collections::BTreeMap;
 use whitewater_check::types::{Command, NodeId};
+use whitewater_scenario::chance::Purpose;
 
 const fn entry(term: u64) -> Entry {
     Entry { term, command: None }

@@ -1,7 +1,6 @@
 //! The events of a trace, with named fields.
 
 use crate::contract_types::Transferred;
-use crate::plan::Direction;
 use crate::record::decoded::message::{Payload, TracedMessage};
 use crate::record::decoded::partition::Partition;
 use crate::record::trace::DiskState;
@@ -9,6 +8,7 @@ use std::fmt;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Index, NodeId};
+use whitewater_scenario::plan::Direction;
 
 /// What a record says. Its time, step, cause and node are fields of the record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,10 +5,10 @@
 //! Any grouping of 12 nodes fits. One that does not fit takes a record per group, which cuts the same links.
 
 use crate::net::network::{bridged, grouped, isolated, ring};
-use crate::plan::Direction;
 use crate::record::trace::{Detail, Record, Shape};
-use crate::text::nodes_of;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::plan::Direction;
+use whitewater_scenario::text::nodes_of;
 
 /// The bit of `term` that marks a further group of the partition in the previous record.
 const CONTINUES: u32 = 1 << 31;

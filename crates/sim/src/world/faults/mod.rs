@@ -9,18 +9,18 @@ pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
 
-use crate::chance::{Key, between};
 use crate::net::intercept::{Held, Interceptor};
 use crate::net::network::{bridged, grouped, isolated, ring};
 use crate::node::disk::Condition;
-use crate::plan::{Act, Direction, Target};
-use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::decoded::Partition;
 use crate::record::trace::{Detail, Shape, What};
 use crate::replica::System;
 use crate::world::World;
 use whitewater_check::types::{At, Nanos, NodeId};
+use whitewater_scenario::chance::{Key, between};
+use whitewater_scenario::plan::{Act, Direction, Target};
+use whitewater_scenario::predicate::Aspects;
 
 /// What follows an act later: its end, or its next part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,15 +4,15 @@
 //! few milliseconds of an election. The time, the fault, the nodes and the duration of the n-th strike are drawn at
 //! addresses of their own.
 
-use crate::chance::{Key, Keys, Purpose, between};
-use crate::plan::{Act, Chaos, Plan, Strikes, Traffic};
-use crate::predicate::{Aspects, Condition};
 use crate::queue::event::Scheduled;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::Sequel;
 use whitewater_check::types::Nanos;
 use whitewater_check::types::{Index, NodeId, Term};
+use whitewater_scenario::chance::{Key, Keys, Purpose, between};
+use whitewater_scenario::plan::{Act, Chaos, Plan, Strikes, Traffic};
+use whitewater_scenario::predicate::{Aspects, Condition};
 
 /// The addresses of the draws for one strike, combined with its number. The nodes are drawn with a key of their own.
 const WHEN: u64 = 0;

@@ -6,8 +6,6 @@ use crate::contract_types::{Alarm, Leases};
 use crate::environment::Environment;
 use crate::node::disk::Condition;
 use crate::node::process::{Effect, Input, TimerState};
-use crate::plan::{Ask, CrashLeaves};
-use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::trace::{Detail, DiskState, What};
 use crate::replica::{ElectionTimer, System};
@@ -16,6 +14,8 @@ use crate::world::faults::nemesis::Wipe;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::plan::{Ask, CrashLeaves};
+use whitewater_scenario::predicate::Aspects;
 
 impl<S: System> World<S> {
     /// Connects two nodes again and tells both, or tries it again later.

@@ -1,13 +1,13 @@
 //! Targets: finds the nodes that an act is about, at the time when it is due.
 
-use crate::chance::Key;
 use crate::environment::Environment;
 use crate::node::process::{Process, live};
-use crate::plan::Target;
 use crate::replica::System;
 use crate::world::World;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::NodeId;
+use whitewater_scenario::chance::Key;
+use whitewater_scenario::plan::Target;
 
 impl<S: System> World<S> {
     /// The live nodes among those that a target means; `None` if there are none.
@@ -84,7 +84,7 @@ pub(crate) fn draw_some(from: u64, count: u8, luck: Key) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::Purpose;
+    use whitewater_scenario::chance::Purpose;
 
     #[test]
     fn drawn_sets_have_the_size_asked_for_and_reach_every_node() {

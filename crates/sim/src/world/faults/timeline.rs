@@ -3,18 +3,18 @@
 //! An act with a predicate begins to wait for it when the act before it has been done, or at the start if the scenario
 //! says so. An act whose target is a role waits until a node has that role.
 
-use crate::chance::{Key, Keys, Purpose};
-use crate::plan::{Act, Due, Plan, Traffic};
-use crate::predicate::{Aspects, Condition};
 use crate::queue::event::Scheduled;
 use crate::record::trace::What;
 use crate::replica::System;
-use crate::scenario::steers;
 use crate::world::World;
 use crate::world::expectations::span;
 use crate::world::faults::Sequel;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::chance::{Key, Keys, Purpose};
 use whitewater_scenario::internal::timeline_actions;
+use whitewater_scenario::plan::{Act, Due, Plan, Traffic};
+use whitewater_scenario::predicate::{Aspects, Condition};
+use whitewater_scenario::scenario::steers;
 
 /// How far an act is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl Timeline {
 
     /// The acts that are due at a fixed time, with that time.
     pub(crate) fn fixed(&self, plan: &Plan) -> Vec<(u32, Nanos)> {
-        let due = |(number, act): (usize, &crate::plan::TimelineAct)| match act.due {
+        let due = |(number, act): (usize, &whitewater_scenario::plan::TimelineAct)| match act.due {
             Due::At(time) => Some((number as u32, time)),
             Due::When(..) | Due::Whenever(..) => None,
         };

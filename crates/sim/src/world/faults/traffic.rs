@@ -1,11 +1,9 @@
 //! Acts on the traffic between nodes, for which roles or chance decide who is meant.
 
-use crate::chance::{Key, between};
 use crate::environment::flight::Envelope;
 use crate::net::network::grouped;
 use crate::net::payloads::Sent;
 use crate::net::stragglers::Straggler;
-use crate::plan::{Act, Interference, MessagePick, Messages, Nth, Straggle, Target, Traffic};
 use crate::record::trace::{Shape, What};
 use crate::replica::System;
 use crate::world::World;
@@ -13,6 +11,8 @@ use crate::world::faults::Sequel;
 use crate::world::faults::targets::draw_some;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
+use whitewater_scenario::chance::{Key, between};
+use whitewater_scenario::plan::{Act, Interference, MessagePick, Messages, Nth, Straggle, Target, Traffic};
 
 /// The addresses of the draws for the senders and the receivers of messages.
 const SENDERS: u64 = 0;
@@ -215,8 +215,8 @@ fn majority_without(members: Membership, spared: u64, luck: Key) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::Purpose;
     use std::collections::BTreeSet;
+    use whitewater_scenario::chance::Purpose;
 
     #[test]
     fn a_node_loses_its_quorum_and_keeps_all_other_nodes() {

@@ -4,7 +4,6 @@
 //! has no node, number, scenario or stage, so that one bug has few of them.
 
 use crate::replica::System;
-use crate::text::{nodes_of, span};
 use crate::world::World;
 use crate::world::liveness::exchanges::Topic;
 use crate::world::liveness::health::node_list;
@@ -15,6 +14,7 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::observe::Observe;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, Nanos, NodeId};
+use whitewater_scenario::text::{nodes_of, span};
 
 /// Causes describe the last of this many equal parts of the stage, when transient effects are over.
 const PARTS: Nanos = 4;

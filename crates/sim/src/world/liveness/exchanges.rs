@@ -1,8 +1,8 @@
 //! Which kinds of message each node has handled from each other node during the settle phase, and when.
 
-use crate::text::nodes_of;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
+use whitewater_scenario::text::nodes_of;
 
 /// What a message does, as far as the liveness check needs to know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

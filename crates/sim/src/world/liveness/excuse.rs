@@ -3,13 +3,13 @@
 //! An excuse names a fault that is still in force and that accounts for what the cluster failed to do.
 
 use crate::replica::System;
-use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::faults::nemesis::Wipe;
 use crate::world::liveness::health::node_list;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{NodeId, Term};
+use whitewater_scenario::text::nodes_of;
 
 impl<S: System> World<S> {
     /// Why Raft does not guarantee that the cluster settles, if it does not.

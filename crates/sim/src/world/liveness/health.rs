@@ -4,10 +4,10 @@
 use crate::net::intercept::Blocking;
 use crate::node::disk::Condition;
 use crate::replica::System;
-use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::liveness::quorum::connected_quorum;
 use whitewater_check::types::NodeId;
+use whitewater_scenario::text::nodes_of;
 
 /// Formats a set of nodes: `n1` for one, `{n1, n2}` for several.
 pub(super) fn node_list(nodes: u64) -> String {

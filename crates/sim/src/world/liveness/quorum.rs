@@ -1,8 +1,8 @@
 //! Searches for a quorum whose nodes all hear each other. If there is one, the cluster can make progress.
 
-use crate::text::nodes_of;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::types::NodeId;
+use whitewater_scenario::text::nodes_of;
 
 /// The largest fully connected set of voters among `nodes` that is a quorum of each configuration; the empty
 /// set if there is none. The search is exact, because an empty result excuses a stall.
@@ -73,8 +73,8 @@ impl Search<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::{Key, Purpose};
     use crate::net::network::{bridged, ring};
+    use whitewater_scenario::chance::{Key, Purpose};
 
     fn among(nodes: u8, live: u64, reaches: impl Fn(NodeId) -> u64) -> u64 {
         connected_quorum(&[Membership::of_first(u32::from(nodes))], &QuorumSizes::default(), live, |a, b| {

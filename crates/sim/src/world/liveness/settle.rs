@@ -20,10 +20,7 @@
 //! sends entries one by one and syncs each of them. A faster system never needs that long, but its stalls are noticed
 //! later. A scenario can set another limit, for example if its election timeouts do not promise a leader that soon.
 
-use crate::chance::Purpose;
 use crate::node::disk::Condition;
-use crate::plan::{Act, Target};
-use crate::predicate::Aspects;
 use crate::queue::event::Scheduled;
 use crate::record::trace::What;
 use crate::replica::System;
@@ -35,6 +32,9 @@ use crate::world::liveness::agreement::LastCommand;
 use crate::world::liveness::exchanges::Exchanges;
 use crate::world::liveness::stage::Stage;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId, Term};
+use whitewater_scenario::chance::Purpose;
+use whitewater_scenario::plan::{Act, Target};
+use whitewater_scenario::predicate::Aspects;
 
 /// How many times the longest election timeout each stage may take.
 const PATIENCE: Nanos = 20;

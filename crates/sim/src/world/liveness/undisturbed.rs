@@ -8,13 +8,13 @@
 use crate::clients::Request;
 use crate::queue::event::Scheduled;
 use crate::replica::System;
-use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::liveness::exchanges::Topic;
 use crate::world::liveness::settle::Settle;
 use crate::world::liveness::stage::Stage;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, Nanos, Term};
+use whitewater_scenario::text::nodes_of;
 
 /// For how many maximum election timeouts the effects of the last faults may linger.
 const GRACE: Nanos = 2;

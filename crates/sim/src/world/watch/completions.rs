@@ -1,13 +1,13 @@
 //! Records when the requests of timeline entries with an `id` complete, for `completed(ID)`.
 
-use crate::plan::{Act, Order, Plan, Target};
-use crate::predicate::Aspects;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::requests::Requests;
 use std::ops::Range;
 use whitewater_check::types::{Command, Nanos};
 use whitewater_scenario::internal::{DecodedAction, timeline_actions};
+use whitewater_scenario::plan::{Act, Order, Plan, Target};
+use whitewater_scenario::predicate::Aspects;
 
 /// A transfer is abandoned after one election timeout (thesis §3.10), and its election may take another.
 /// A target that wins later than that was not elected because of the transfer.

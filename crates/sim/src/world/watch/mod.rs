@@ -4,8 +4,6 @@
 mod completions;
 
 use crate::environment::Environment;
-use crate::plan::{Expect, Plan, Quantifier};
-use crate::predicate::{Aspects, ClusterView, Condition, NodeView};
 use crate::replica::{Replica, System};
 use crate::verdict::Measured;
 use crate::world::World;
@@ -15,6 +13,8 @@ use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{Command, Nanos, NodeId};
+use whitewater_scenario::plan::{Expect, Plan, Quantifier};
+use whitewater_scenario::predicate::{Aspects, ClusterView, Condition, NodeView};
 
 /// What the expectations of a run have seen.
 #[derive(Debug)]

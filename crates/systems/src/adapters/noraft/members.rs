@@ -80,7 +80,7 @@ pub(super) fn config_of(members: Membership) -> ClusterConfig {
 }
 
 fn ids(set: u64) -> BTreeSet<NodeId> {
-    whitewater_sim::text::nodes_of(set).map(|node| NodeId::new(node.0.into())).collect()
+    whitewater_scenario::text::nodes_of(set).map(|node| NodeId::new(node.0.into())).collect()
 }
 
 /// The command that stands for an entry of noraft in the world's log, if the entry is a configuration.

@@ -15,9 +15,9 @@ use noraft::{Action, ClusterConfig, Log, LogEntries, LogEntry, LogIndex, LogPosi
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::plan::{MEMBERS, SystemConfig};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
-use whitewater_sim::plan::{MEMBERS, SystemConfig};
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::words::{HardState, NotLeader, Snapshot, Timer};
 

@@ -22,7 +22,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use whitewater_check::types::Nanos;
-use whitewater_sim::chance;
+use whitewater_scenario::chance;
 
 thread_local! {
     static RUNNING: RefCell<Option<Rc<Executor>>> = const { RefCell::new(None) };

@@ -61,7 +61,7 @@ fn set(ids: &[u64]) -> u64 {
 }
 
 fn ids(set: u64) -> Vec<u64> {
-    whitewater_sim::text::nodes_of(set).map(theirs).collect()
+    whitewater_scenario::text::nodes_of(set).map(theirs).collect()
 }
 
 /// The entry of a configuration, for the world's disk.

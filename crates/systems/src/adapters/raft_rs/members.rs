@@ -11,8 +11,8 @@ use raft::eraftpb::{
 };
 use raft::{INVALID_ID, StateRole};
 use whitewater_check::membership::Membership;
+use whitewater_scenario::text::nodes_of;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::text::nodes_of;
 
 impl Server {
     /// The members that the crate uses.

@@ -37,9 +37,9 @@ use std::fmt;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_sim::chance::{between, mix};
+use whitewater_scenario::chance::{between, mix};
+use whitewater_scenario::plan::{MEMBERS, SystemConfig};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::{MEMBERS, SystemConfig};
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::words::{HardState, Snapshot, Timer};
 

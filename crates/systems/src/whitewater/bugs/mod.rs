@@ -355,7 +355,7 @@ pub const BUGS: &[Bug] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_sim::single::each_bug;
+    use whitewater_scenario::single::each_bug;
 
     #[test]
     fn bugs_are_in_order_and_name_what_must_catch_them() {

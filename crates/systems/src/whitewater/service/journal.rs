@@ -9,7 +9,7 @@ use whitewater_check::types::{Command, Entry, Index, NodeId};
 use whitewater_raft::service::{
     self as raft, BoxError, LogEntry, Payload, Saved, SavedSnapshot, StateMachine, Storage, Update,
 };
-use whitewater_sim::chance::mix;
+use whitewater_scenario::chance::mix;
 use whitewater_sim::replica::StartState;
 use whitewater_sim::words::HardState;
 

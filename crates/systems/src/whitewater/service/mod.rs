@@ -15,9 +15,9 @@ use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_raft::service::{
     self as raft, Builder, Envelope, Error, Output, Raft, RequestId, SavedSnapshot,
 };
-use whitewater_sim::chance::mix;
+use whitewater_scenario::chance::mix;
+use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Ability, ElectionTimer, Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::words::{NotLeader, Snapshot, StateName, Timer, Transferred};
 

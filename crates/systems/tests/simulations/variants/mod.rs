@@ -16,9 +16,9 @@ mod storage;
 use crate::runs::load;
 use catalog::{ALL, DEVIATED, Variant};
 use node::Options;
-use whitewater_sim::plan::Plan;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::scenario::Scenario;
 use whitewater_sim::verdict::Outcome;
 
 const CAMPAIGNS: [&str; 5] = ["combined", "small", "snapshots", "membership", "production"];

@@ -7,9 +7,9 @@ use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
+use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::contract_types::{Snapshot, Timer};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::plan::SystemConfig;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 
 pub(super) type Io<'a> = Effects<'a, Node>;

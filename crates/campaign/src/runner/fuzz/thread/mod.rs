@@ -9,7 +9,7 @@ use crate::runner::finished::Finished;
 use crate::runner::fuzz::shared::{Shared, ThreadState};
 use crate::runner::worker::{Worker, locked};
 use std::sync::Arc;
-use whitewater_sim::chance::mix;
+use whitewater_scenario::chance::mix;
 use whitewater_sim::run::Runner;
 
 /// One run in this many is done twice.

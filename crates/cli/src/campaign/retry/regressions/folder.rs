@@ -7,7 +7,7 @@ use crate::files::{find, read};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use whitewater_sim::scenario::Scenario;
+use whitewater_scenario::scenario::Scenario;
 
 /// The folder if there is no project file.
 pub(super) const DEFAULT: &str = "whitewater-regressions";

@@ -17,9 +17,9 @@ use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_report::result::{Regression, RegressionStatus, Regressions, TestReport};
 use whitewater_report::subject::Asked;
 use whitewater_report::words::counted;
-use whitewater_sim::plan::{Expect, FEATURES, Plan};
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::Found;
+use whitewater_scenario::plan::{Expect, FEATURES, Plan};
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::Found;
 use whitewater_systems::Listed;
 
 const ATTEMPTS: [Attempt; 4] = [Attempt::Recorded, Attempt::Extended, Attempt::OriginalSeed, Attempt::Nearby];

@@ -19,9 +19,9 @@ use whitewater_campaign::group::Group;
 use whitewater_check::property::Property;
 use whitewater_report::record::Record;
 use whitewater_report::result::{Regression, Suite, TestReport};
-use whitewater_sim::plan::Plan;
-use whitewater_sim::scenario::Scenario;
-use whitewater_sim::scenario::found::Found;
+use whitewater_scenario::plan::Plan;
+use whitewater_scenario::scenario::Scenario;
+use whitewater_scenario::scenario::found::Found;
 
 /// The largest number of capsules that one command saves.
 const MAX_SAVED: usize = 3;

@@ -5,8 +5,8 @@ use crate::common::{CALM, folder, folder_with};
 use std::fs;
 use whitewater_check::exemptions::{Exemptions, Source, Waiver};
 use whitewater_check::property::Property;
+use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scenario::Scenario;
 use whitewater_systems::SYSTEMS;
 
 const FORGETS: &str = "campaign/small --bug forgets-vote";

@@ -1,10 +1,10 @@
 //! The retries and the deadline of a probe.
 
 use crate::replica::{Ability, System};
-use crate::text::span;
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::types::{At, Nanos, NodeId};
+use whitewater_scenario::text::span;
 
 /// The time between attempts, in maximum election timeouts. A leader aborts a transfer after one.
 const RETRY: Nanos = 2;

@@ -5,14 +5,14 @@
 //! load, and then catches up in a fraction of that time once the load stops.
 
 use super::attempt::{Attempts, Status};
-use crate::plan::{Act, Target};
 use crate::queue::event::Scheduled;
 use crate::replica::System;
-use crate::text::span;
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
+use whitewater_scenario::plan::{Act, Target};
+use whitewater_scenario::text::span;
 
 /// A follower is suspect after this many maximum election timeouts without progress.
 const SUSPECT_AFTER: u32 = 10;

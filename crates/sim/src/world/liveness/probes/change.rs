@@ -4,13 +4,13 @@
 //! It must then accept the addition or removal of some other single voter.
 
 use super::attempt::{Attempts, Status, responses};
-use crate::plan::Change;
 use crate::replica::{Ability, System};
-use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{NodeId, Term};
+use whitewater_scenario::plan::Change;
+use whitewater_scenario::text::nodes_of;
 
 /// A change counts as unsupported if it is refused this often and never accepted.
 const REFUSALS: u64 = 3;

@@ -9,8 +9,6 @@ mod change;
 mod read;
 mod transfer;
 
-use crate::plan::Quantifier;
-use crate::predicate::Predicate;
 use crate::queue::event::Scheduled;
 use crate::record::admin_requests::Orders;
 use crate::replica::System;
@@ -26,6 +24,8 @@ use transfer::TransferProbe;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Nanos, Term};
+use whitewater_scenario::plan::Quantifier;
+use whitewater_scenario::predicate::Predicate;
 
 /// How often a probe is polled within the maximum election timeout.
 const POLLS: Nanos = 8;

@@ -4,10 +4,10 @@ use super::attempt::{Attempts, Status};
 use crate::clients::Request;
 use crate::record::trace::What;
 use crate::replica::System;
-use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::types::{NodeId, Term};
+use whitewater_scenario::text::nodes_of;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReadProbe {

@@ -2,10 +2,10 @@
 
 use super::attempt::{Attempts, Status, responses};
 use crate::replica::{Ability, System};
-use crate::text::nodes_of;
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::types::{Nanos, NodeId, Term};
+use whitewater_scenario::text::nodes_of;
 
 /// A leader may abort a transfer after an election timeout, so this many round trips must fit into one.
 const ROUND_TRIPS: Nanos = 3;
