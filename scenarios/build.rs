@@ -9,12 +9,15 @@ fn main() -> io::Result<()> {
     let root = env::var("CARGO_MANIFEST_DIR").expect("cargo sets it");
     println!("cargo::rerun-if-changed=build.rs");
     let mut entries = Vec::new();
-    for folder in sorted(Path::new(&root))?.iter().filter(|path| path.is_dir()) {
+    for folder in sorted_entries(Path::new(&root))?.iter().filter(|path| path.is_dir()) {
         println!("cargo::rerun-if-changed={}", folder.display());
-        for file in sorted(folder)?.iter().filter(|path| path.extension().is_some_and(|end| end == "json")) {
-            let part =
+        for file in sorted_entries(folder)?
+            .iter()
+            .filter(|path| path.extension().is_some_and(|extension| extension == "json"))
+        {
+            let stem =
                 |path: &Path| path.file_stem().expect("an entry has a name").to_string_lossy().into_owned();
-            let name = format!("{}/{}", part(folder), part(file));
+            let name = format!("{}/{}", stem(folder), stem(file));
             entries.push(format!("BuiltIn {{ name: {name:?}, text: include_str!({file:?}) }},\n"));
         }
     }
@@ -23,7 +26,7 @@ fn main() -> io::Result<()> {
     fs::write(Path::new(&out).join("all.rs"), format!("&[\n{}]\n", entries.concat()))
 }
 
-fn sorted(folder: &Path) -> io::Result<Vec<std::path::PathBuf>> {
+fn sorted_entries(folder: &Path) -> io::Result<Vec<std::path::PathBuf>> {
     let mut paths = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     paths.sort();
     Ok(paths)

@@ -9,7 +9,7 @@ pub struct BuiltIn {
     pub text: &'static str,
 }
 
-/// All of them, sorted by name.
+/// All built-in scenarios, sorted by name.
 pub const ALL: &[BuiltIn] = include!(concat!(env!("OUT_DIR"), "/all.rs"));
 
 #[cfg(test)]
@@ -17,9 +17,9 @@ mod tests {
     use super::ALL;
 
     #[test]
-    fn every_scenario_is_there_once_under_its_name() {
+    fn built_in_scenarios_are_sorted_and_uniquely_named() {
         assert!(ALL.is_sorted_by(|a, b| a.name < b.name));
-        let small = ALL.iter().find(|one| one.name == "campaign/small").expect("it is there");
+        let small = ALL.iter().find(|scenario| scenario.name == "campaign/small").expect("it is there");
         assert!(small.text.contains(r#""name": "small""#));
     }
 }

@@ -17,16 +17,16 @@ use std::process::Command;
 mod server;
 
 fn main() {
-    playground();
+    measure_playground();
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("benchmark.html");
     let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/campaign/long.json");
     let mut command = Command::new(env!("CARGO"));
     command.args(["run", "--release", "--package", "whitewater-cli", "--bin", "whitewater", "--"]);
     command.args(["report", scenario, "--set", "run_for=112s", "-o"]).arg(&page);
     assert!(command.status().unwrap().success(), "{command:?} failed");
-    let browser = Browser::open(1400, 1000, false);
-    let open = (0..3).map(|_| browser.visit(&page)).min().unwrap();
-    // Draws at three scales, at twenty places each.
+    let browser = Browser::open_time(1400, 1000, false);
+    let open_time = (0..3).map(|_| browser.visit(&page)).min().unwrap();
+    // Paints at three zoom levels, at twenty positions each.
     let script = "const { view, axis } = page, times = [];
         for (const part of [1, 0.1, 0.002]) for (let i = 0; i < 20; i++) {
           view.show(axis.length * i / 20, axis.length * (i / 20 + part));
@@ -35,29 +35,29 @@ fn main() {
           times.push(performance.now() - began);
         }
         return times.sort((a, b) => a - b)[times.length / 2];";
-    let frame = browser.ask(script).as_f64().unwrap();
-    println!("time to open, best of three: {open:.2?} (target: under 2s)");
-    println!("median frame time: {frame:.1}ms (target: under 25ms)");
+    let frame_ms = browser.ask(script).as_f64().unwrap();
+    println!("time to open, best of three: {open_time:.2?} (target: under 2s)");
+    println!("median frame time: {frame_ms:.1}ms (target: under 25ms)");
 }
 
-fn playground() {
-    let url = server::serve(&server::playground());
+fn measure_playground() {
+    let url = server::serve(&server::measure_playground());
     // A new browser each time, so that nothing is cached.
     let measure = |_| {
-        let browser = Browser::open(1366, 768, false);
-        let drawn = browser.visit_url(&url);
-        let began = std::time::Instant::now();
+        let browser = Browser::open_time(1366, 768, false);
+        let draw_time = browser.visit_url(&url);
+        let start = std::time::Instant::now();
         browser.click("#fuzz");
         browser.wait_until_ready();
         assert!(browser.text("return document.getElementById('status').textContent").contains("shrunk"));
-        (drawn, began.elapsed())
+        (draw_time, start.elapsed())
     };
-    let (mut drawn, mut found): (Vec<_>, Vec<_>) = (0..5).map(measure).unzip();
-    drawn.sort();
-    found.sort();
-    println!("playground, first run drawn, median of five: {:.2?} (target: under 1s)", drawn[2]);
+    let (mut draw_times, mut fuzz_times): (Vec<_>, Vec<_>) = (0..5).map(measure).unzip();
+    draw_times.sort();
+    fuzz_times.sort();
+    println!("playground, first run drawn, median of five: {:.2?} (target: under 1s)", draw_times[2]);
     println!(
         "playground, forgets-vote found and shrunk, median of five: {:.2?} (target: under 5s)",
-        found[2]
+        fuzz_times[2]
     );
 }

@@ -9,8 +9,10 @@ use std::io::{self, BufWriter, IntoInnerError, Write};
 use std::path::Path;
 use tempfile::{Builder, NamedTempFile};
 
-/// The ending of a temporary name.
-const PART: &str = ".part";
+#[doc(hidden)]
+pub use crate::compat::atomic_file::*;
+
+const TEMP_SUFFIX: &str = ".part";
 
 /// Writes `bytes` to `file` and replaces what was there. After a crash, `file` has either the old or the new content. A
 /// temporary file may be left beside it.
@@ -22,20 +24,20 @@ pub fn write(file: &Path, bytes: impl AsRef<[u8]>) -> io::Result<()> {
     write_with(file, |out| out.write_all(bytes.as_ref()))
 }
 
-/// Does the same with what `content` writes, piece by piece.
+/// Like [`write()`], but the callback streams the content to a buffered writer.
 ///
 /// # Errors
 ///
-/// As [`write()`], and if `content` does.
+/// Fails like [`write()`], or with the error that the callback returns.
 pub fn write_with(
     file: &Path,
-    content: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
+    write_content: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> io::Result<()> {
-    let (out, part) = part(file)?.into_parts();
+    let (out, temp_path) = create_temp_file(file)?.into_parts();
     let mut out = BufWriter::new(out);
-    content(&mut out)?;
+    write_content(&mut out)?;
     out.into_inner().map_err(IntoInnerError::into_error)?.sync_all()?;
-    Ok(part.persist(file)?)
+    Ok(temp_path.persist(file)?)
 }
 
 /// Prepares a folder for output before the work starts: creates it, removes temporary files of earlier processes, and
@@ -44,9 +46,9 @@ pub fn write_with(
 /// # Errors
 ///
 /// Returns an error if the folder cannot be written to.
-pub fn ready(folder: &Path) -> io::Result<()> {
+pub fn prepare_folder(folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
-    sweep(folder);
+    remove_stale_temp_files(folder);
     probe(&folder.join("probe"))
 }
 
@@ -54,37 +56,38 @@ pub fn ready(folder: &Path) -> io::Result<()> {
 ///
 /// # Errors
 ///
-/// Returns an error if it could not.
+/// Returns an error if a temporary file cannot be created beside `file`.
 pub fn probe(file: &Path) -> io::Result<()> {
-    part(file)?.close()
+    create_temp_file(file)?.close()
 }
 
 /// Removes the temporary files of processes that have ended.
-fn sweep(folder: &Path) {
+fn remove_stale_temp_files(folder: &Path) {
     let Ok(entries) = fs::read_dir(folder) else { return };
     for path in entries.flatten().map(|entry| entry.path()) {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-        let writer = name.strip_suffix(PART).and_then(|name| name.rsplit('.').next()?.parse().ok());
-        if writer.is_some_and(|writer| !is_alive(writer)) {
+        let writer_pid =
+            name.strip_suffix(TEMP_SUFFIX).and_then(|name| name.rsplit('.').next()?.parse().ok());
+        if writer_pid.is_some_and(|writer_pid| !is_alive(writer_pid)) {
             _ = fs::remove_file(path);
         }
     }
 }
 
-/// Returns true if a process with this number exists. This looks at `/proc`, so on systems without it only the own
-/// process counts as alive.
-pub fn is_alive(process: u32) -> bool {
-    process == std::process::id() || Path::new("/proc").join(process.to_string()).exists()
+/// Returns true if a process with this ID exists. This checks `/proc`, so on systems without it
+/// only the current process counts as alive.
+pub fn is_alive(pid: u32) -> bool {
+    pid == std::process::id() || Path::new("/proc").join(pid.to_string()).exists()
 }
 
-/// Creates a hidden temporary file beside `file`. Its name contains the process id, for [`sweep`].
-fn part(file: &Path) -> io::Result<NamedTempFile> {
+/// Creates a hidden temporary file beside `file`. Its name contains the process id, for [`remove_stale_temp_files`].
+fn create_temp_file(file: &Path) -> io::Result<NamedTempFile> {
     let (folder, name) =
         file.parent().zip(file.file_name()).ok_or_else(|| io::Error::other("the path has no file name"))?;
     // `tempfile_in` would make the file readable by its owner only.
     Builder::new()
         .prefix(&format!(".{}.", name.to_string_lossy()))
-        .suffix(&format!(".{}{PART}", std::process::id()))
+        .suffix(&format!(".{}{TEMP_SUFFIX}", std::process::id()))
         .make_in(folder, |path| File::create_new(path))
 }
 
@@ -94,7 +97,7 @@ mod tests {
     use std::path::PathBuf;
 
     #[test]
-    fn a_written_file_has_normal_permissions() {
+    fn written_file_has_default_permissions() {
         let folder = tempfile::tempdir().unwrap();
         let [atomic, plain] = ["atomic", "plain"].map(|name| folder.path().join(name));
         write(&atomic, "a").unwrap();
@@ -112,29 +115,29 @@ mod tests {
         assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
     }
 
-    /// All Rust files below a folder.
-    fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
+    /// Recursively collects the Rust files in a folder.
+    fn collect_rust_files(folder: &Path, files: &mut Vec<PathBuf>) {
         for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
             if path.is_dir() {
-                sources(&path, found);
+                collect_rust_files(&path, files);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
-                found.push(path);
+                files.push(path);
             }
         }
     }
 
-    /// `folder` is an exception, because it renames whole folders, whose files this module has written.
+    /// `report_folder.rs` is exempt: it renames whole folders, whose files this module has written.
     #[test]
-    fn nothing_else_gives_a_file_its_name() {
+    fn only_atomic_file_and_report_folder_rename_files() {
         let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-        let mut found = Vec::new();
+        let mut files = Vec::new();
         let folders = fs::read_dir(crates).unwrap().map(|entry| entry.unwrap().path().join("src"));
-        folders.filter(|folder| folder.is_dir()).for_each(|folder| sources(&folder, &mut found));
+        folders.filter(|folder| folder.is_dir()).for_each(|folder| collect_rust_files(&folder, &mut files));
         let calls = [concat!("fs::", "rename("), concat!("Named", "TempFile")];
-        found.retain(|file| calls.iter().any(|call| fs::read_to_string(file).unwrap().contains(call)));
-        found.sort();
+        files.retain(|file| calls.iter().any(|call| fs::read_to_string(file).unwrap().contains(call)));
+        files.sort();
         assert_eq!(
-            found,
+            files,
             ["campaign/src/atomic_file.rs", "cli/src/output/report_folder.rs"].map(|file| crates.join(file))
         );
     }

@@ -1,6 +1,6 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
-pub use crate::why::single_run::explain_alone;
+pub use crate::why::single_run::explain_single_run;
 
 use crate::runner::summary::Summary;
 use whitewater_sim::internal::ExpectationKind;

@@ -8,7 +8,7 @@
 //! | `failures` | a [`group`] of failures, its [`capsule`] and its [`replay`] |
 //! | [`mod@shrink`] | shrinking a failing run |
 //! | [`mod@why`], `causes` | explaining a violation |
-//! | [`recording`], [`debug`] | every moment of a run, and the debugger |
+//! | [`recording`], [`debug`] | recording every step of a run, and the debugger |
 //! | [`mod@explore`] | every schedule of a small cluster |
 //! | `planted_bugs` | how well the bugs of the [`zoo`] are found, shrunk and explained |
 //! | [`atomic_file`] | writing files atomically |
@@ -16,11 +16,12 @@
 //! A summary does not depend on the number of threads or the order in which runs end: every value in it is a sum, a
 //! minimum or maximum, or belongs to a seed.
 //!
-//! This crate has no clock and prints nothing. It works with any system: the caller passes a function that makes
-//! runners.
+//! This crate has no clock and prints nothing. It works with any system: the caller passes a
+//! function that creates runners.
 
 pub mod atomic_file;
 mod causes;
+mod compat;
 pub mod debug;
 pub mod explore;
 mod failures;
@@ -33,29 +34,24 @@ mod runner;
 pub mod shrink;
 pub mod why;
 
-pub use crate::atomic_file as whole;
 pub use crate::causes::trail;
 pub use crate::failures::capsule;
-pub use crate::failures::finding as failure;
+pub use crate::failures::finding;
 pub use crate::failures::group;
 pub use crate::failures::replay;
 pub use crate::jobs::batch;
-pub use crate::jobs::schedule as turns;
+pub use crate::jobs::schedule;
 pub use crate::jobs::seeds;
 pub use crate::jobs::shard;
-pub use crate::jobs::support as fit;
-pub use crate::planted_bugs::blame_check as truth;
+pub use crate::jobs::support;
+pub use crate::planted_bugs::blame_check;
 pub use crate::planted_bugs::smallest;
 pub use crate::planted_bugs::zoo;
-pub use crate::recording as film;
-pub use crate::runner::determinism as twice;
+pub use crate::runner::determinism;
 pub use crate::runner::fuzz;
 pub use crate::runner::run;
 pub use crate::runner::summary;
-pub use crate::runner::test_api as assert;
+pub use crate::runner::test_api;
 
-/// The former name of [`batch`].
-#[deprecated(note = "use `batch`")]
-pub mod leg {
-    pub use crate::jobs::batch::*;
-}
+#[doc(hidden)]
+pub use crate::compat::root::*;

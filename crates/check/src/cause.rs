@@ -1,4 +1,4 @@
-//! The cause of a failure: what identifies it across seeds, more narrowly than its property.
+//! The cause of a failure: a signature that identifies it across seeds, more precisely than its property.
 //!
 //! Users commit causes to their project files, so a change to how they are spelled is a breaking change.
 
@@ -28,13 +28,13 @@ impl Cause {
     /// The cause of a panic with this message. Numbers and directories are removed, because they differ
     /// between seeds and machines.
     #[must_use]
-    pub fn of_panic(message: &str) -> Self {
-        let words: Vec<String> = message.split_whitespace().filter_map(stable_part).collect();
+    pub fn from_panic(message: &str) -> Self {
+        let words: Vec<String> = message.split_whitespace().filter_map(normalize_word).collect();
         let mut text = words.join(" ");
         if let Some((end, _)) = text.char_indices().nth(MAX_QUOTED) {
-            // FNV-1a keeps long messages apart.
-            let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
-            text = format!("{}... {:08x}", &text[..end], text.bytes().fold(FNV_OFFSET_BASIS, step));
+            // Append an FNV-1a hash, so that long messages with the same prefix stay distinct.
+            let fnv_step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
+            text = format!("{}... {:08x}", &text[..end], text.bytes().fold(FNV_OFFSET_BASIS, fnv_step));
         }
         Self::new(Property::Panicked, if text.is_empty() { "no message" } else { &text })
     }
@@ -58,19 +58,19 @@ impl fmt::Display for Cause {
     }
 }
 
-/// A word without its directory, and with `#` for each number. `None` for a traceback's underline.
-fn stable_part(word: &str) -> Option<String> {
-    let (mut part, mut in_number) = (String::new(), false);
+/// Strips a word's directory and replaces each number with `#`. `NotLinearizable` for a traceback's underline.
+fn normalize_word(word: &str) -> Option<String> {
+    let (mut normalized, mut in_number) = (String::new(), false);
     for c in word.rsplit(['/', '\\']).next()?.chars().filter(|c| !matches!(c, '"' | '^' | '~')) {
         let was_in_number = in_number;
         in_number = c.is_ascii_digit() || in_number && (c.is_ascii_hexdigit() || c == 'x');
         match (in_number, was_in_number) {
             (true, true) => {}
-            (true, false) => part.push('#'),
-            (false, _) => part.push(if c.is_ascii() || c.is_alphanumeric() { c } else { '?' }),
+            (true, false) => normalized.push('#'),
+            (false, _) => normalized.push(if c.is_ascii() || c.is_alphanumeric() { c } else { '?' }),
         }
     }
-    (!part.is_empty()).then_some(part)
+    (!normalized.is_empty()).then_some(normalized)
 }
 
 /// The text with single spaces in place of line breaks and other control characters.
@@ -84,11 +84,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_has_the_same_cause_on_every_seed_and_machine() {
-        let cause = Cause::of_panic("at /a/src/log.rs:12:5: index 17 of\n  0xc00a1f\n ^^^");
+    fn panic_cause_ignores_numbers_and_directories() {
+        let cause = Cause::from_panic("at /a/src/log.rs:12:5: index 17 of\n  0xc00a1f\n ^^^");
         assert_eq!(cause.text(), "at log.rs:#:#: index # of #");
-        assert_eq!(cause, Cause::of_panic(r"at C:\b\log.rs:140:9: index 3 of 0x1b"));
-        let long = |end: &str| Cause::of_panic(&("é".repeat(200) + end));
-        assert_ne!(long("KeyError"), long("IndexError"));
+        assert_eq!(cause, Cause::from_panic(r"at C:\b\log.rs:140:9: index 3 of 0x1b"));
+        let long_cause = |end: &str| Cause::from_panic(&("é".repeat(200) + end));
+        assert_ne!(long_cause("KeyError"), long_cause("IndexError"));
     }
 }

@@ -1,21 +1,21 @@
-//! Coverage: counts the markers that the calls to the checks show.
+//! Counts the coverage markers that can be derived from the events passed to the checks.
 //!
-//! It judges nothing, and no checker reads it.
+//! It reports no violations, and no checker reads it.
 
 use crate::markers::{Marker, Markers};
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
-use crate::state::commits::{Commit, News};
-use crate::state::observations::Seen;
+use crate::state::commits::{Commit, CommitStatus};
+use crate::state::observations::ObservedStep;
 use crate::types::{At, Index, NodeId, Term};
 
 /// The counts, and the data that is needed to recognise the next marker.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Coverage {
     pub(crate) markers: Markers,
-    /// The highest term in which a candidate asked for votes.
+    /// The election with the highest term so far.
     election: Election,
-    /// For each node, the last term in which it asked for votes.
-    asked_in: Vec<Term>,
+    /// For each node, the last term in which it requested votes.
+    candidacy_terms: Vec<Term>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,40 +29,42 @@ impl Coverage {
     pub(crate) fn reset(&mut self, voters: usize) {
         self.markers = Markers::default();
         self.election = Election::default();
-        self.asked_in.clear();
-        self.asked_in.resize(voters, 0);
+        self.candidacy_terms.clear();
+        self.candidacy_terms.resize(voters, 0);
     }
 
     /// A node sends AppendEntries. Its log ended at `last_index` when it was last observed.
     #[inline]
-    pub(crate) fn entries_sent(&mut self, brief: &MessageInfo, last_index: Index) {
-        let end = brief.prev_log_index.saturating_add(u64::from(brief.entries));
-        if brief.entries > 0 && end < last_index {
+    pub(crate) fn on_send_entries(&mut self, info: &MessageInfo, last_index: Index) {
+        let end = info.prev_log_index.saturating_add(u64::from(info.entries));
+        if info.entries > 0 && end < last_index {
             self.markers.add(Marker::FollowerBehind);
         }
     }
 
-    /// A node sends a RequestVote or its answer. `voted` returns true if the node has voted in the term of the message.
-    pub(crate) fn sent_in_election(
+    /// Records a RequestVote or its reply. `has_voted` returns true if the node has voted in the message's term.
+    pub(crate) fn on_send_vote_message(
         &mut self,
         at: At,
         to: NodeId,
-        brief: &MessageInfo,
-        voted: impl FnOnce() -> bool,
+        info: &MessageInfo,
+        has_voted: impl FnOnce() -> bool,
     ) {
-        if brief.kind == Kind::RequestVote {
-            return self.asked(at.node, brief.term);
+        if info.kind == Kind::RequestVote {
+            return self.on_vote_request(at.node, info.term);
         }
-        let asked = self.asked_in.get(to.slot()) == Some(&brief.term);
-        if brief.granted == Some(false) && asked && !voted() {
+        let is_current_candidate = self.candidacy_terms.get(to.slot()) == Some(&info.term);
+        // A node that is free to vote in this term rejects a candidate because of its log (§5.4.1).
+        if info.granted == Some(false) && is_current_candidate && !has_voted() {
             self.markers.add(Marker::StaleCandidate);
         }
     }
 
-    fn asked(&mut self, candidate: NodeId, term: Term) {
-        self.asked_in[candidate.slot()] = term;
+    fn on_vote_request(&mut self, candidate: NodeId, term: Term) {
+        self.candidacy_terms[candidate.slot()] = term;
         let election = &mut self.election;
         if term > election.term {
+            // An election counts as a split vote only once a later one begins without it having a winner.
             if election.candidates.count_ones() > 1 && !election.won {
                 self.markers.add(Marker::SplitVote);
             }
@@ -75,36 +77,36 @@ impl Coverage {
 
     /// A message arrives at a node that is in `term`.
     #[inline]
-    pub(crate) fn received(&mut self, brief: &MessageInfo, term: Term) {
-        if brief.term > 0 && brief.term < term {
+    pub(crate) fn on_receive(&mut self, info: &MessageInfo, term: Term) {
+        if info.term > 0 && info.term < term {
             self.markers.add(Marker::StaleTerm);
         }
     }
 
     /// A node was observed. `leaders` is the set of other nodes whose role is leader.
     #[inline]
-    pub(crate) fn stepped(&mut self, seen: &Seen, leaders: u64, replica: &(impl Observe + ?Sized)) {
-        if seen.elected() {
+    pub(crate) fn on_step(&mut self, step: &ObservedStep, leaders: u64, replica: &(impl Observe + ?Sized)) {
+        if step.became_leader() {
             self.markers.add(Marker::LeaderElected);
-            self.election.won |= self.election.term == seen.now.term;
+            self.election.won |= self.election.term == step.after.term;
             if leaders != 0 {
                 self.markers.add(Marker::TwoLeaders);
             }
         }
-        if seen.change.is_some_and(|change| change.removed()) {
+        if step.change.is_some_and(|change| change.removes_entries()) {
             self.markers.add(Marker::Truncated);
         }
-        if let Some(Commit { index, news: News::New(entries), .. }) = seen.commit {
+        if let Some(Commit { index, status: CommitStatus::New(entries), .. }) = step.commit {
             self.markers.add_many(Marker::Commits, entries);
             let (first, last) = (replica.term(index - entries + 1), replica.term(index));
-            if seen.leads() && first.is_some() && first < last && last == Some(seen.now.term) {
+            if step.is_leader() && first.is_some() && first < last && last == Some(step.after.term) {
                 self.markers.add(Marker::IndirectCommit);
             }
         }
     }
 
     /// A node restarted with a log up to `last_index`, and the cluster has committed up to `committed`.
-    pub(crate) fn restarted(&mut self, last_index: Index, committed: Index) {
+    pub(crate) fn on_restart(&mut self, last_index: Index, committed: Index) {
         self.markers.add(Marker::Restarts);
         if last_index < committed {
             self.markers.add(Marker::RestartedBehind);
@@ -112,7 +114,7 @@ impl Coverage {
     }
 
     /// A node crashed. `last` is its last observation.
-    pub(crate) fn crashed(&mut self, last: &Observation) {
+    pub(crate) fn on_crash(&mut self, last: &Observation) {
         self.markers.add(Marker::Crashes);
         if last.role == Role::Leader && last.last_index > last.commit_index {
             self.markers.add(Marker::LeaderLostEntries);

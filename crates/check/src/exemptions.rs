@@ -38,7 +38,7 @@ impl Source {
     pub fn from_name(name: &str) -> Option<Self> {
         [Self::Project, Self::Scenario, Self::CommandLine, Self::System]
             .into_iter()
-            .find(|one| one.name() == name)
+            .find(|source| source.name() == name)
     }
 }
 
@@ -61,7 +61,7 @@ pub struct Waiver {
     pub property: Property,
     /// Who waived it.
     pub source: Source,
-    /// Why. Empty if no reason was given.
+    /// The justification. Empty if none was given.
     pub reason: String,
 }
 
@@ -74,9 +74,9 @@ impl Waiver {
     pub fn new(property: &str, reason: &str, source: Source) -> Result<Self, InvalidExemption> {
         let property = property_named(property)?;
         if property == Property::Panicked {
-            let why =
+            let message =
                 "`panicked` cannot be waived, because the run cannot continue; list a known failure instead";
-            return Err(InvalidExemption::new("property", why));
+            return Err(InvalidExemption::new("property", message));
         }
         Ok(Self { property, source, reason: checked_reason(reason, source)? })
     }
@@ -217,13 +217,13 @@ impl Exemptions {
 
     /// The union of two sets.
     #[must_use]
-    pub fn with(&self, other: &Self) -> Self {
-        let both = Self::new(
+    pub fn union(&self, other: &Self) -> Self {
+        let merged = Self::new(
             self.waivers.iter().chain(&other.waivers).cloned(),
             self.known_failures.iter().chain(&other.known_failures).cloned(),
         );
         let accepts_all = self.accepts_all || other.accepts_all;
-        if self.is_strict || other.is_strict { both.strict() } else { Self { accepts_all, ..both } }
+        if self.is_strict || other.is_strict { merged.strict() } else { Self { accepts_all, ..merged } }
     }
 
     /// The same set, in which every cause counts as known, so that a campaign can record them.
@@ -240,7 +240,7 @@ impl Exemptions {
         self.accepts_all
     }
 
-    /// The same waivers, with known failures turned off. They stay off in any union with this set.
+    /// The same waivers, with known failures disabled. They stay disabled in any union with this set.
     #[must_use]
     pub fn strict(&self) -> Self {
         Self { is_strict: true, ..Self::new(self.waivers.clone(), []) }
@@ -277,14 +277,14 @@ impl Exemptions {
 
     /// Returns true if a failure with this cause is known.
     #[must_use]
-    pub fn knows(&self, cause: &Cause) -> bool {
-        self.accepts_all || self.lists(cause)
+    pub fn is_known(&self, cause: &Cause) -> bool {
+        self.accepts_all || self.is_listed(cause)
     }
 
     /// Returns true if this cause has an entry.
     #[doc(hidden)]
     #[must_use]
-    pub fn lists(&self, cause: &Cause) -> bool {
+    pub fn is_listed(&self, cause: &Cause) -> bool {
         self.known_failures.iter().any(|known| known.cause == *cause)
     }
 }

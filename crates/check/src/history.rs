@@ -1,32 +1,35 @@
-//! The history of a run: every operation that clients asked for, in the order of the requests.
+//! The client history of a run: every operation, in invocation order.
 //!
-//! It holds what the clients saw. It also holds two facts for the linearizability checker: the highest completed index
-//! when an operation was invoked, and the place in the log where the operation took effect. An external checker needs
-//! only the operation, the two order numbers and the result.
+//! It holds what the clients saw, and two facts for the linearizability checker: the highest completed
+//! index when an operation was invoked, and the log index at which it took effect. An external checker
+//! needs only the operation, the two sequence numbers and the result.
 
 use crate::operation::{Operation, Value};
 use crate::types::{At, Command, Index};
 
-/// An operation with its effect and its answer.
+#[doc(hidden)]
+pub use crate::compat::history::*;
+
+/// An operation with its effect and its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Recorded {
-    /// The name of the request: its session and its serial number.
+pub struct OperationRecord {
+    /// The request's identifier: its session and its serial number.
     pub command: Command,
-    /// The operation that the client asked for.
+    /// The requested operation.
     pub operation: Operation,
     /// When the request was first sent. The node in it has no meaning.
     pub invoked: At,
-    /// The position of the request among all requests and answers of the run.
+    /// The sequence number of the invocation among all invocations and responses of the run.
     pub invoked_order: u64,
     /// The highest completed index when the request was sent. The operation must take effect after this entry.
     pub bound: Index,
-    /// Where the operation took effect; `None` until a node applies it.
+    /// Where the operation took effect; `NotLinearizable` until a node applies it.
     pub effect: Option<Effect>,
-    /// The first answer that the client received; `None` if it never received one.
-    pub answer: Option<Answer>,
+    /// The first response that the client received; `NotLinearizable` if it never received one.
+    pub answer: Option<Response>,
 }
 
-/// The place in the log where an operation took effect: its first application.
+/// The log position at which an operation took effect: its first application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Effect {
     /// The log index.
@@ -37,125 +40,128 @@ pub struct Effect {
     pub at: At,
 }
 
-/// The first answer that a client received.
+/// The first response that a client received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answer {
-    /// The node that answered, and when the client received the answer.
+pub struct Response {
+    /// The node that replied, and when the client received the response.
     pub at: At,
-    /// The position of the answer among all requests and answers of the run.
+    /// The sequence number of the response among all invocations and responses of the run.
     pub order: u64,
-    /// The result in the answer.
+    /// The result in the response.
     pub result: Value,
     /// For a read that did not go through the log: the index whose state was read.
     pub read_at: Option<Index>,
 }
 
-impl Recorded {
-    /// The index at which an answered operation is complete: the index whose state was read, or the index of the
-    /// applied entry. `None` if the operation has no answer or was never applied.
+impl OperationRecord {
+    /// The index at which the operation completed: the index whose state was read, or that of the applied
+    /// entry. `NotLinearizable` if the operation has no response or was never applied.
     #[must_use]
-    pub fn completed(&self) -> Option<Index> {
-        let logged = self.effect.map(|effect| effect.index);
-        self.answer.and_then(|answer| answer.read_at.or(logged))
+    pub fn completed_index(&self) -> Option<Index> {
+        let applied_index = self.effect.map(|effect| effect.index);
+        self.answer.and_then(|answer| answer.read_at.or(applied_index))
     }
 }
 
-/// All operations of a run, with their effects and answers.
+/// All operations of a run, with their effects and responses.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// What clients asked for, in the order of the requests.
-    asked: Vec<Asked>,
-    /// The effect and the answer of each operation. They are stored apart, because state machines read only `asked`.
-    ways: Vec<Way>,
+    /// The requested operations, in invocation order.
+    invocations: Vec<Invocation>,
+    /// The effect and response of each operation. Stored separately, because state machines read only `asked`.
+    lifecycles: Vec<Lifecycle>,
     /// The position of each operation, by session and then by serial number from 1.
     positions: Vec<Vec<u32>>,
-    /// The number of requests and answers so far.
-    orders: u64,
-    /// The highest index that an answer to a client has confirmed.
-    completed: Index,
+    /// The number of invocations and responses so far.
+    event_count: u64,
+    /// The highest index that a client response has confirmed.
+    highest_completed: Index,
 }
 
 /// An operation and its command.
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct Invocation {
     command: Command,
     operation: Operation,
 }
 
-/// What happened to an operation: the other fields of [`Recorded`].
+/// What happened to an operation: the other fields of [`OperationRecord`].
 #[derive(Clone, Copy, Debug)]
-struct Way {
+struct Lifecycle {
     invoked: At,
     invoked_order: u64,
     bound: Index,
     /// Index 0, which holds no entry, means that no node has applied the operation. An `Option` would need eight more
     /// bytes.
     effect: Effect,
-    answer: Option<Answer>,
+    answer: Option<Response>,
 }
 
-impl Way {
-    fn of(self, Asked { command, operation }: Asked) -> Recorded {
+impl Lifecycle {
+    fn to_record(self, Invocation { command, operation }: Invocation) -> OperationRecord {
         let Self { invoked, invoked_order, bound, answer, .. } = self;
         let effect = Some(self.effect).filter(|effect| effect.index > 0);
-        Recorded { command, operation, invoked, invoked_order, bound, effect, answer }
+        OperationRecord { command, operation, invoked, invoked_order, bound, effect, answer }
     }
 }
 
 impl History {
     /// Every operation, in the order of the requests.
-    pub fn operations(&self) -> impl ExactSizeIterator<Item = Recorded> {
-        self.ways.iter().zip(&self.asked).map(|(way, asked)| way.of(*asked))
+    pub fn operations(&self) -> impl ExactSizeIterator<Item = OperationRecord> {
+        self.lifecycles
+            .iter()
+            .zip(&self.invocations)
+            .map(|(lifecycle, invocation)| lifecycle.to_record(*invocation))
     }
 
-    /// The operation of a command with its effect and its answer; `None` if no client asked for it.
+    /// The record of a command's operation; `NotLinearizable` if no client sent it.
     #[must_use]
     #[inline]
-    pub fn get(&self, command: Command) -> Option<Recorded> {
+    pub fn get(&self, command: Command) -> Option<OperationRecord> {
         let position = self.position(command)?;
-        Some(self.ways[position].of(self.asked[position]))
+        Some(self.lifecycles[position].to_record(self.invocations[position]))
     }
 
-    /// The operation of a command; `None` if no client asked for it.
+    /// The operation of a command; `NotLinearizable` if no client sent it.
     #[inline]
     pub(crate) fn operation(&self, command: Command) -> Option<Operation> {
-        Some(self.asked[self.position(command)?].operation)
+        Some(self.invocations[self.position(command)?].operation)
     }
 
-    /// Returns true if the command is the last one that its session asked for.
+    /// Returns true if the command is the latest one of its session.
     #[inline]
     pub(crate) fn is_latest(&self, command: Command) -> bool {
-        let serials = self.positions.get(command.client() as usize).map_or(0, Vec::len);
-        command.serial() == serials as u64
+        let session_len = self.positions.get(command.client() as usize).map_or(0, Vec::len);
+        command.serial() == session_len as u64
     }
 
     /// Removes all operations and keeps the allocations.
     pub(crate) fn clear(&mut self) {
-        self.asked.clear();
-        self.ways.clear();
+        self.invocations.clear();
+        self.lifecycles.clear();
         self.positions.iter_mut().for_each(Vec::clear);
-        (self.orders, self.completed) = (0, 0);
+        (self.event_count, self.highest_completed) = (0, 0);
     }
 
-    /// A client sends a new request.
-    pub(crate) fn invoked(&mut self, at: At, command: Command, operation: Operation) {
+    /// Records a new client request.
+    pub(crate) fn record_invocation(&mut self, at: At, command: Command, operation: Operation) {
         let session = command.client() as usize;
         if session >= self.positions.len() {
             self.positions.resize_with(session + 1, Vec::new);
         }
-        let serials = &mut self.positions[session];
+        let positions = &mut self.positions[session];
         assert!(
-            command.serial() == serials.len() as u64 + 1,
+            command.serial() == positions.len() as u64 + 1,
             "{command} is out of sequence after {} operations of its session",
-            serials.len()
+            positions.len()
         );
-        serials.push(self.asked.len() as u32);
-        self.orders += 1;
-        self.asked.push(Asked { command, operation });
-        self.ways.push(Way {
+        positions.push(self.invocations.len() as u32);
+        self.event_count += 1;
+        self.invocations.push(Invocation { command, operation });
+        self.lifecycles.push(Lifecycle {
             invoked: at,
-            invoked_order: self.orders,
-            bound: self.completed,
+            invoked_order: self.event_count,
+            bound: self.highest_completed,
             effect: Effect { index: 0, result: 0, at },
             answer: None,
         });
@@ -163,56 +169,55 @@ impl History {
 
     /// Records where a command took effect.
     #[inline]
-    pub(crate) fn took_effect(&mut self, command: Command, effect: Effect) {
+    pub(crate) fn record_effect(&mut self, command: Command, effect: Effect) {
         if let Some(position) = self.position(command) {
-            self.ways[position].effect = effect;
+            self.lifecycles[position].effect = effect;
         }
     }
 
-    /// A client receives an answer. A client uses only the first answer to a command, so a later answer changes
-    /// nothing.
+    /// Records a response. A client uses only the first response to a command, so later ones are ignored.
     #[inline]
-    pub(crate) fn answered(
+    pub(crate) fn record_response(
         &mut self,
         at: At,
         command: Command,
         result: Value,
         read_at: Option<Index>,
-    ) -> Told {
-        let Some(position) = self.position(command) else { return Told::Unasked };
-        let (way, asked) = (&mut self.ways[position], self.asked[position]);
-        if way.answer.is_some() {
-            return Told::Again;
+    ) -> ResponseKind {
+        let Some(position) = self.position(command) else { return ResponseKind::Unrequested };
+        let (lifecycle, invocation) = (&mut self.lifecycles[position], self.invocations[position]);
+        if lifecycle.answer.is_some() {
+            return ResponseKind::Duplicate;
         }
-        self.orders += 1;
-        let read_at = read_at.filter(|_| asked.operation.is_read());
-        way.answer = Some(Answer { at, order: self.orders, result, read_at });
-        Told::First(way.of(asked))
+        self.event_count += 1;
+        let read_at = read_at.filter(|_| invocation.operation.is_read());
+        lifecycle.answer = Some(Response { at, order: self.event_count, result, read_at });
+        ResponseKind::First(lifecycle.to_record(invocation))
     }
 
-    /// An answer was found correct for `index`. Operations that are invoked from now on must take effect after it.
+    /// Records that an operation completed at `index`. Later invocations must take effect after it.
     #[inline]
-    pub(crate) fn complete(&mut self, index: Index) {
-        self.completed = self.completed.max(index);
+    pub(crate) fn mark_completed(&mut self, index: Index) {
+        self.highest_completed = self.highest_completed.max(index);
     }
 
     #[inline]
     fn position(&self, command: Command) -> Option<usize> {
-        let serials = self.positions.get(command.client() as usize)?;
+        let positions = self.positions.get(command.client() as usize)?;
         let row = usize::try_from(command.serial() - 1).ok()?;
-        serials.get(row).map(|&position| position as usize)
+        positions.get(row).map(|&position| position as usize)
     }
 }
 
-/// The meaning of an answer for the client that receives it.
+/// How a response relates to the client's requests.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Told {
-    /// The first answer to its command.
-    First(Recorded),
-    /// A repeated answer, which the client ignores.
-    Again,
-    /// An answer to a command that no client asked for.
-    Unasked,
+pub(crate) enum ResponseKind {
+    /// The first response to its command.
+    First(OperationRecord),
+    /// A repeated response, which the client ignores.
+    Duplicate,
+    /// A response to a command that no client sent.
+    Unrequested,
 }
 
 #[cfg(test)]
@@ -226,34 +231,37 @@ mod tests {
     fn operations_are_found_by_session_and_serial() {
         let mut history = History::default();
         for (client, serial) in [(2, 1), (0, 1), (2, 2)] {
-            history.invoked(AT, Command::new(client, serial), Operation::Get { key: client });
+            history.record_invocation(AT, Command::new(client, serial), Operation::Get { key: client });
         }
         let order =
-            |client, serial| history.get(Command::new(client, serial)).map(|recorded| recorded.invoked_order);
+            |client, serial| history.get(Command::new(client, serial)).map(|record| record.invoked_order);
         assert_eq!([order(2, 1), order(0, 1), order(2, 2)], [Some(1), Some(2), Some(3)]);
         assert_eq!([order(1, 1), order(9, 1), order(2, 3)], [None; 3]);
     }
 
     #[test]
-    fn only_the_first_answer_counts_and_completion_only_rises() {
+    fn duplicate_responses_are_ignored_and_completed_index_never_decreases() {
         let (mut history, command) = (History::default(), Command::new(0, 1));
-        history.invoked(AT, command, Operation::Get { key: 1 });
-        assert!(matches!(history.answered(AT, command, 4, Some(7)), Told::First(_)));
-        assert!(matches!(history.answered(AT, command, 5, None), Told::Again));
-        assert!(matches!(history.answered(AT, Command::new(1, 1), 5, None), Told::Unasked));
-        assert_eq!(history.get(command).unwrap().completed(), Some(7));
-        history.complete(7);
-        history.complete(3);
-        history.invoked(AT, Command::new(0, 2), Operation::Put { key: 1, value: 1 });
+        history.record_invocation(AT, command, Operation::Get { key: 1 });
+        assert!(matches!(history.record_response(AT, command, 4, Some(7)), ResponseKind::First(_)));
+        assert!(matches!(history.record_response(AT, command, 5, None), ResponseKind::Duplicate));
+        assert!(matches!(
+            history.record_response(AT, Command::new(1, 1), 5, None),
+            ResponseKind::Unrequested
+        ));
+        assert_eq!(history.get(command).unwrap().completed_index(), Some(7));
+        history.mark_completed(7);
+        history.mark_completed(3);
+        history.record_invocation(AT, Command::new(0, 2), Operation::Put { key: 1, value: 1 });
         assert_eq!(history.get(Command::new(0, 2)).unwrap().bound, 7);
         history.clear();
-        history.invoked(AT, command, Operation::Get { key: 1 });
-        assert_eq!(history.operations().map(|recorded| recorded.bound).collect::<Vec<_>>(), [0]);
+        history.record_invocation(AT, command, Operation::Get { key: 1 });
+        assert_eq!(history.operations().map(|record| record.bound).collect::<Vec<_>>(), [0]);
     }
 
     #[test]
     #[should_panic(expected = "c1#3 is out of sequence after 0 operations")]
-    fn serials_count_from_one() {
-        History::default().invoked(AT, Command::new(0, 3), Operation::Get { key: 1 });
+    fn out_of_sequence_serial_panics() {
+        History::default().record_invocation(AT, Command::new(0, 3), Operation::Get { key: 1 });
     }
 }

@@ -1,17 +1,17 @@
-//! The checkers of Whitewater: they judge Raft's safety properties after every step of a run.
+//! Whitewater's checkers, which verify Raft's safety properties after every step of a run.
 //!
-//! A checker watches what replicas store, send and apply. It reports a *finding* when two facts that it saw cannot both
-//! be true of a correct Raft cluster. Checkers never call the quorum, log or vote code of the implementation under
-//! test: a checker that shared this code would share its mistakes. This crate has its own ids of log prefixes, its own
-//! majorities and its own tables by term.
+//! A checker observes what replicas persist, send and apply. It reports a violation (a *finding*) when two
+//! observed facts cannot both be true of a correct Raft cluster. Checkers never call the quorum, log or
+//! vote code of the implementation under test, because they would share its bugs. This crate has its own
+//! log prefix ids, its own majorities and its own per-term tables.
 //!
 //! # Input
 //!
-//! The world calls [`checks::Checks`] in program order: a message is sent, a record becomes durable, an entry is
-//! applied. At the end of the step the checks observe the replica through [`observe::Observe`]. An observation names
-//! the first log index that changed, so the cost of a step depends on the change and not on the length of the log. The
-//! audit reads whole logs, except for entries that a snapshot replaced, and finds replicas that reported a change
-//! wrongly. Between steps, clients send requests and receive answers.
+//! The simulator calls [`checks::Checks`] in program order: a message is sent, a record becomes durable, an
+//! entry is applied. At the end of the step, the checks observe the replica through [`observe::Observe`].
+//! An observation gives the first changed log index, so the cost of a step depends on the change and not on
+//! the length of the log. The audit reads whole logs, except for compacted entries, and detects replicas
+//! that misreported a change. Between steps, clients send requests and receive responses.
 //!
 //! # Properties
 //!
@@ -29,29 +29,29 @@
 //! | `state/prefix_ids.rs` | a 64-bit id for a whole log prefix |
 //! | `state/logs.rs` | each node's log in memory and on disk, as ids, and how far the two agree |
 //! | `state/commits.rs` | the log that the cluster has committed |
-//! | [`history`] | what clients asked for, what they were answered, and where in the log it took effect |
+//! | [`history`] | client requests and responses, and the log indexes at which they took effect |
 //! | `state/model.rs` | the value of every key at every log index |
 //! | `state/observations.rs` | an observation of a node together with the one before it |
 //! | [`membership`], `state/quorums.rs` | who counts in a quorum, and at which node |
 //! | `state/by_term.rs` | a table by term that stays small even if terms are huge |
 //!
-//! `coverage.rs` counts [`markers`]: events that show whether a run without findings tested anything.
+//! `coverage.rs` counts [`markers`]: events that show whether a passing run tested anything.
 //!
 //! # Clients
 //!
-//! A client asks for [`operation`]s in a session, one at a time, with serial numbers that rise by one. A retry repeats
-//! the same command. A session whose operation was never answered is not used again. The world reports when a command
-//! was first sent, first applied and first answered.
+//! A client invokes [`operation`]s in a session, one at a time, with consecutive serial numbers. A retry
+//! repeats the same command. A session whose operation got no response is not used again. The simulator
+//! reports when a command was first sent, first applied and first replied to.
 //!
-//! The linearizability checker tests during the run that the log is a legal order of these operations. The [`judge`]
-//! searches for a legal order without the log. It is used for the few answers that the log does not explain, and in
-//! tests. You can call it if you do not want to rely on the log.
+//! During the run, the linearizability checker verifies that the log is a linearization of these
+//! operations. [`linearize`] searches for one without the log. It is used for the few responses that the
+//! log does not explain, and in tests. You can call it if you do not want to rely on the log.
 //!
 //! # Rules for this crate
 //!
 //! - It does not depend on a Raft implementation, network, disk model or scenario.
 //! - It changes nothing that it observes and draws no random numbers, so a run is the same with and without checks.
-//! - It does not trust its input: an absurd number causes a finding, never a panic or a huge allocation.
+//! - It does not trust its input: an absurd number causes a violation, never a panic or a huge allocation.
 //!
 //! # What is left out
 //!
@@ -59,6 +59,7 @@
 //! invariant, but it is not one: a voter's log may grow before the candidate wins.
 
 pub mod checks;
+mod compat;
 pub mod exemptions;
 pub mod finding;
 pub mod history;
@@ -73,9 +74,10 @@ pub mod property;
 mod state;
 pub mod types;
 
-pub use crate::linearize as judge;
-
 pub use finding::statement;
+
+#[doc(hidden)]
+pub use crate::compat::root::*;
 
 mod cause;
 mod checkers;

@@ -1,7 +1,7 @@
-//! Markers: events that show whether a run tested anything, so that an uneventful run does not pass as a good one.
+//! Coverage markers: events that show whether a run tested anything, so that an uneventful run stands out.
 //!
-//! `coverage.rs` counts the markers that the calls to the checks show. The world counts those that only the world can
-//! see, through [`crate::checks::Checks::markers_mut`]: [`Marker::WriteLost`], [`Marker::WriteTorn`],
+//! `coverage.rs` counts the markers that the checks can derive. The simulator counts the others, through
+//! [`crate::checks::Checks::markers_mut`]: [`Marker::WriteLost`], [`Marker::WriteTorn`],
 //! [`Marker::Overtaken`], [`Marker::Duplicate`], [`Marker::CommitInPartition`], [`Marker::Redirected`],
 //! [`Marker::RetryFromSession`], [`Marker::SnapshotTaken`] and [`Marker::SnapshotInstalled`].
 
@@ -14,7 +14,7 @@ pub enum Marker {
     LeaderElected,
     /// A node became leader while another node still believed that it was leader.
     TwoLeaders,
-    /// Two or more candidates asked for votes in a term, and none of them won.
+    /// Two or more candidates requested votes in a term, and none of them won.
     SplitVote,
     /// A node that had not voted refused its vote because the candidate's log was stale.
     StaleCandidate,
@@ -40,9 +40,9 @@ pub enum Marker {
     CommitInPartition,
     /// A node restarted with a log that ends before the cluster's commit index.
     RestartedBehind,
-    /// A node sent a client to another node.
+    /// A node redirected a client to another node.
     Redirected,
-    /// A retry was answered from the session and not applied again.
+    /// A retry was deduplicated: it got the session's cached result and was not applied again.
     RetryFromSession,
     /// An entry was committed.
     Commits,
@@ -117,7 +117,7 @@ impl Marker {
 
     /// What the marker counts, in one sentence.
     #[must_use]
-    pub fn about(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::LeaderElected => "A node became leader.",
             Self::TwoLeaders => "A node became leader before the previous leader stepped down.",
@@ -144,7 +144,7 @@ impl Marker {
         }
     }
 
-    /// The marker with this name; `None` if there is none.
+    /// The marker with this name; `NotLinearizable` if there is none.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|marker| marker.name() == name)
@@ -161,7 +161,7 @@ impl fmt::Display for Marker {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Markers {
     counts: [u64; Marker::COUNT],
-    seen: u32,
+    counted: u32,
 }
 
 impl Markers {
@@ -175,7 +175,7 @@ impl Markers {
     #[inline]
     pub fn add_many(&mut self, marker: Marker, times: u64) {
         self.counts[marker as usize] += times;
-        self.seen |= u32::from(times > 0) << marker as u32;
+        self.counted |= u32::from(times > 0) << marker as u32;
     }
 
     /// The count of a marker.
@@ -187,15 +187,15 @@ impl Markers {
     /// The markers that were counted at least once, as a set: bit `n` is the marker at position `n` of [`Marker::ALL`].
     #[must_use]
     pub fn seen(&self) -> u32 {
-        self.seen
+        self.counted
     }
 
     /// Adds the counts of another run.
     pub fn merge(&mut self, other: &Self) {
-        for (mine, theirs) in self.counts.iter_mut().zip(other.counts) {
-            *mine += theirs;
+        for (count, other_count) in self.counts.iter_mut().zip(other.counts) {
+            *count += other_count;
         }
-        self.seen |= other.seen;
+        self.counted |= other.counted;
     }
 
     /// Each marker with its count, in the order of [`Marker::ALL`].
@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_lead_back_and_are_single_words() {
+    fn marker_names_round_trip_and_are_snake_case() {
         for (i, marker) in Marker::ALL.into_iter().enumerate() {
             assert_eq!(marker as usize, i);
             assert_eq!(Marker::from_name(marker.name()), Some(marker));
@@ -219,14 +219,14 @@ mod tests {
     }
 
     #[test]
-    fn merging_adds_marker_by_marker() {
+    fn merge_sums_counts_per_marker() {
         let (mut a, mut b) = (Markers::default(), Markers::default());
         a.add(Marker::Truncated);
         b.add_many(Marker::Truncated, 2);
         b.add(Marker::Crashes);
         a.merge(&b);
-        let seen: Vec<_> = a.iter().filter(|&(_, count)| count > 0).collect();
-        assert_eq!(seen, [(Marker::Truncated, 3), (Marker::Crashes, 1)]);
+        let nonzero: Vec<_> = a.iter().filter(|&(_, count)| count > 0).collect();
+        assert_eq!(nonzero, [(Marker::Truncated, 3), (Marker::Crashes, 1)]);
         assert_eq!(a.seen(), 1 << Marker::Truncated as u32 | 1 << Marker::Crashes as u32);
     }
 }

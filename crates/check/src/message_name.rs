@@ -1,21 +1,20 @@
-//! Names of messages that the paper does not have, such as `PreVote`.
+//! Names of extension messages, which the Raft paper does not define, such as `PreVote`.
 //!
-//! A name is stored as a number of one byte, so that a record of the trace stays as small as it is. The numbers belong to
-//! a list of this process. They depend on which name was used first, so nothing may show them, sort by them or draw a
-//! random number from them.
+//! Names are interned as one-byte numbers in a per-process table, to keep trace records small. The numbers
+//! depend on the order of first use, so they must never be displayed, sorted by, or used to seed randomness.
 
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::OnceLock;
 
 /// The longest name, in bytes.
-const LONGEST: usize = 32;
+const MAX_LEN: usize = 32;
 
 /// The names that this process has used, by number, each with its standard name.
 static NAMES: [OnceLock<(&str, &str)>; Number::ALL.len()] = [const { OnceLock::new() }; Number::ALL.len()];
 
-/// Declares the numbers of names as an enum. Unlike `u8` it leaves values of its byte free, and `Kind` uses these for its
-/// other variants.
+/// Declares the interned numbers as an enum. Unlike `u8`, it leaves a niche that `Kind` uses for its other
+/// variants.
 macro_rules! numbers {
     ($($number:ident)*) => {
         #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -38,40 +37,39 @@ numbers! {
     N70 N71 N72 N73 N74 N75 N76 N77 N78 N79 N7A N7B N7C N7D N7E N7F
 }
 
-/// The name of a message that the paper does not have.
+/// The interned name of a message that the Raft paper does not define.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct MessageName(Number);
 
 impl MessageName {
-    /// The form of a name, in words.
+    /// A description of the valid names, for error messages.
     pub const FORM: &str =
         "up to 32 letters and digits, starting with a capital, and not a standard Raft message name";
 
     /// The names of the paper's messages. They have a [`Kind`](crate::observe::Kind) each.
-    pub const OF_THE_PAPER: [&str; 5] =
+    pub const STANDARD_NAMES: [&str; 5] =
         ["RequestVote", "RequestVoteReply", "AppendEntries", "AppendEntriesReply", "InstallSnapshot"];
 
-    /// Returns true if a text has the form of a name.
+    /// Returns true if the text is a valid name.
     #[must_use]
     pub fn is_valid(text: &str) -> bool {
-        text.len() <= LONGEST
+        text.len() <= MAX_LEN
             && text.starts_with(|first: char| first.is_ascii_uppercase())
             && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
-            && !Self::OF_THE_PAPER.contains(&text)
+            && !Self::STANDARD_NAMES.contains(&text)
     }
 
-    /// The name with this text. `None` if the text does not have the form of a name, or if the process has used as many
-    /// other names as it can.
+    /// Interns a name. `NotLinearizable` if the text is not a valid name, or if the process's table of names is full.
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
-        let is_it = |number: &&Number| {
+        let matches_text = |number: &&Number| {
             let (name, _) = NAMES[**number as usize].get_or_init(|| {
                 let name: &str = text.to_owned().leak();
                 (name, standard_name(name).unwrap_or(name))
             });
             *name == text
         };
-        let number = if Self::is_valid(text) { Number::ALL.iter().find(is_it) } else { None };
+        let number = if Self::is_valid(text) { Number::ALL.iter().find(matches_text) } else { None };
         number.copied().map(Self)
     }
 
@@ -81,7 +79,7 @@ impl MessageName {
         NAMES[self.0 as usize].get().map_or("", |names| names.0)
     }
 
-    /// The name under which the checks know this message.
+    /// The standard name by which the checks recognise this message.
     pub(crate) fn standard_text(self) -> &'static str {
         NAMES[self.0 as usize].get().map_or("", |names| names.1)
     }
@@ -90,14 +88,14 @@ impl MessageName {
 /// Recognises the usual spellings of the messages that the checks know, such as `MsgPreVoteResp`.
 fn standard_name(name: &str) -> Option<&'static str> {
     let name = name.to_ascii_lowercase();
-    let without = |text: &'_ str, prefixes: &[&str], suffixes: &[&str]| {
+    let strip_affixes = |text: &'_ str, prefixes: &[&str], suffixes: &[&str]| {
         let text = prefixes.iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
         suffixes.iter().find_map(|word| text.strip_suffix(word)).unwrap_or(text).to_owned()
     };
-    let name = without(&name, &["msg", "message", "raft"], &["msg", "message", "rpc"]);
-    let request = without(&name, &[], &["reply", "response", "resp", "res", "result", "ack", "answer"]);
+    let name = strip_affixes(&name, &["msg", "message", "raft"], &["msg", "message", "rpc"]);
+    let request = strip_affixes(&name, &[], &["reply", "response", "resp", "res", "result", "ack", "answer"]);
     let is_reply = request != name;
-    match (without(&request, &["request"], &["request", "req", "args"]).as_str(), is_reply) {
+    match (strip_affixes(&request, &["request"], &["request", "req", "args"]).as_str(), is_reply) {
         ("prevote" | "prerequestvote" | "preelection" | "poll", false) => Some("PreVote"),
         ("prevote" | "prerequestvote" | "preelection" | "poll", true) => Some("PreVoteReply"),
         ("timeoutnow" | "triggerleaderelection" | "startleaderelection", false) => Some("TimeoutNow"),
@@ -131,16 +129,16 @@ mod tests {
     use crate::observe::Kind;
 
     #[test]
-    fn equal_texts_are_one_name_and_names_sort_by_their_text() {
-        let [late, early] = ["Zebra", "Ape"].map(|text| MessageName::new(text).unwrap());
-        assert_eq!(MessageName::new(&String::from("Zebra")), Some(late));
-        assert_eq!((late.text(), early.text()), ("Zebra", "Ape"));
-        assert!(early < late && Kind::Named(early) < Kind::Named(late));
-        assert_eq!(format!("{:?}", Kind::Named(late)), "Named(Zebra)");
+    fn names_are_interned_and_sort_by_text() {
+        let [zebra, ape] = ["Zebra", "Ape"].map(|text| MessageName::new(text).unwrap());
+        assert_eq!(MessageName::new(&String::from("Zebra")), Some(zebra));
+        assert_eq!((zebra.text(), ape.text()), ("Zebra", "Ape"));
+        assert!(ape < zebra && Kind::Named(ape) < Kind::Named(zebra));
+        assert_eq!(format!("{:?}", Kind::Named(zebra)), "Named(Zebra)");
     }
 
     #[test]
-    fn usual_spellings_have_a_standard_name() {
+    fn common_spellings_map_to_standard_names() {
         for (standard, spellings) in [
             (
                 "PreVote",
@@ -156,7 +154,7 @@ mod tests {
         ] {
             spellings.split(' ').for_each(|name| assert_eq!(standard_name(name), Some(standard), "{name}"));
         }
-        // A follower forwards the first of these to its leader, so it is no order to start an election.
+        // A follower forwards the first of these to its leader, so it is not a TimeoutNow.
         for name in ["MsgTransferLeader", "TimeoutNowResponse", "Vote", "Request", "Reply", "PreVoteDenied"] {
             assert_eq!(standard_name(name), None, "{name}");
         }
@@ -165,8 +163,8 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_refused() {
-        let long = "A".repeat(LONGEST + 1);
+    fn invalid_names_are_rejected() {
+        let long = "A".repeat(MAX_LEN + 1);
         for text in ["", "preVote", "Pre Vote", "Pre<b>", "Über", "1Vote", "AppendEntries", &long] {
             assert_eq!(MessageName::new(text), None, "{text}");
         }
@@ -174,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_takes_one_byte() {
+    fn message_kind_fits_in_one_byte() {
         assert_eq!((size_of::<Kind>(), size_of::<Option<Kind>>()), (1, 1));
     }
 }

@@ -1,7 +1,7 @@
 //! What the checkers can see of a replica and of its messages.
 //!
-//! A replica must show the fields of [`Observation`] and the entries of its log. It may also show its progress for each peer,
-//! and what its messages say. A check that lacks its input reports "not observed", never "held".
+//! A replica must expose the fields of [`Observation`] and its log entries. It may also expose its progress for
+//! each peer, and the contents of its messages. A check without its input is "not observed", never "passed".
 
 pub use crate::message_name::MessageName;
 
@@ -34,7 +34,7 @@ pub struct Observation {
     pub last_applied: Index,
     /// The index of its last log entry, durable or not.
     pub last_index: Index,
-    /// The lowest log index that changed since the last call of [`Observe::seen`], or `None` if the log is
+    /// The lowest log index that changed since the last call of [`Observe::seen`], or `NotLinearizable` if the log is
     /// unchanged. The first observation after a start is relative to the durable log.
     ///
     /// A truncation changes the first removed index. Compaction is not a change; after installing a snapshot,
@@ -52,15 +52,15 @@ impl Observation {
     /// compared in one expression, because a branch for each field would be unpredictable.
     #[inline]
     fn differs(&self, other: &Self) -> bool {
-        let part = self.role as u64 ^ other.role as u64 | self.term ^ other.term;
+        let role_or_term = self.role as u64 ^ other.role as u64 | self.term ^ other.term;
         let indexes = self.commit_index ^ other.commit_index | self.last_applied ^ other.last_applied;
-        part | indexes | self.last_index ^ other.last_index != 0
+        role_or_term | indexes | self.last_index ^ other.last_index != 0
     }
 
     /// Returns true if the state differs from `before` or the log has changed.
     #[must_use]
     #[inline]
-    pub fn is_news(&self, before: &Self) -> bool {
+    pub fn has_changed(&self, before: &Self) -> bool {
         self.differs(before) | self.changed_from.is_some()
     }
 }
@@ -90,10 +90,10 @@ pub trait Observe {
         (0, 0)
     }
 
-    /// The term of the entry at `index`, or `None` if `index` precedes that of [`Observe::snapshot`].
+    /// The term of the entry at `index`, or `NotLinearizable` if `index` precedes that of [`Observe::snapshot`].
     fn term(&self, index: Index) -> Option<Term> {
-        let (covered, term) = self.snapshot();
-        match index.cmp(&covered) {
+        let (snapshot_index, term) = self.snapshot();
+        match index.cmp(&snapshot_index) {
             Ordering::Less => None,
             Ordering::Equal => Some(term),
             Ordering::Greater => Some(self.entry(index).term),
@@ -103,14 +103,14 @@ pub trait Observe {
     /// Resets change tracking: the next `changed_from` is relative to the current log.
     fn seen(&mut self);
 
-    /// The leader's replication state for `peer`. `None` if the node is not leader or does not expose it.
+    /// The leader's replication state for `peer`. `NotLinearizable` if the node is not leader or does not expose it.
     fn progress(&self, peer: NodeId) -> Option<Progress> {
         let _ = peer;
         None
     }
 
     /// The CheckQuorum limit: the longest time this node stays leader without hearing from a quorum, in
-    /// nanoseconds of its own clock. Read at startup and when it becomes leader. `None` without CheckQuorum.
+    /// nanoseconds of its own clock. Read at startup and when it becomes leader. `NotLinearizable` without CheckQuorum.
     fn leads_unheard(&self) -> Option<Nanos> {
         None
     }
@@ -123,7 +123,7 @@ pub trait Observe {
         false
     }
 
-    /// The node's current configuration (§6), or `None` if the system does not support membership changes. A
+    /// The node's current configuration (§6), or `NotLinearizable` if the system does not support membership changes. A
     /// node that has no configuration yet returns an empty one.
     fn membership(&self) -> Option<Membership> {
         None
@@ -222,7 +222,7 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    fn look() -> impl Strategy<Value = Observation> {
+    fn observation() -> impl Strategy<Value = Observation> {
         let role = prop::sample::select(vec![Role::Follower, Role::Candidate, Role::Leader]);
         let small = || 0_u64..2;
         (role, small(), small(), small(), small(), prop::option::of(small())).prop_map(
@@ -242,10 +242,10 @@ mod tests {
 
         /// Compares the result with a comparison field by field.
         #[test]
-        fn looks_differ_when_any_field_does(a in look(), b in look()) {
-            let state = |look: Observation| Observation { changed_from: None, ..look };
+        fn observations_differ_if_any_field_differs(a in observation(), b in observation()) {
+            let state = |observation: Observation| Observation { changed_from: None, ..observation };
             prop_assert_eq!(a.differs(&b), state(a) != state(b));
-            prop_assert_eq!(a.is_news(&state(b)), a != state(b));
+            prop_assert_eq!(a.has_changed(&state(b)), a != state(b));
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The operations that clients ask for, and the state machine that executes them. Every system under test runs this
-//! state machine.
+//! The client operations, and the state machine that executes them. Every system under test runs this state
+//! machine.
 //!
 //! The state is one value for each key; a key that was never written has the value 0. [`Operation::apply`] is the only
 //! way to change the state, so you can check a history with a few lines of your own code.
@@ -7,13 +7,16 @@
 use crate::types::Command;
 use std::fmt;
 
+#[doc(hidden)]
+pub use crate::compat::operation::*;
+
 /// The value of a key; 0 if nothing is stored.
 ///
-/// Clients write words of commands ([`Command::word`]). So no two writes store the same value, and a value shows which
-/// command wrote it.
+/// Clients write their encoded command ([`Command::word`]) as the value. So no two writes store the same value,
+/// and a value identifies the command that wrote it.
 pub type Value = u64;
 
-/// The factor of an append. It is odd, so that no stored value is lost, and large, so that the order of appends
+/// The multiplier of an append. It is odd, so that appends are invertible, and large, so that their order
 /// matters.
 const APPEND_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
@@ -28,10 +31,10 @@ const APPEND_INVERSE: u64 = {
     inverse
 };
 
-/// The value before an append of `value`, if `longer` is the value after it.
+/// The value before an append of `value`, if `appended` is the value after it.
 #[must_use]
-pub(crate) fn appended_to(longer: Value, value: Value) -> Value {
-    longer.wrapping_sub(value).wrapping_mul(APPEND_INVERSE)
+pub(crate) fn undo_append(appended: Value, value: Value) -> Value {
+    appended.wrapping_sub(value).wrapping_mul(APPEND_INVERSE)
 }
 
 /// One operation on one key.
@@ -102,8 +105,8 @@ impl Operation {
             Self::Get { .. } => Applied { stored, result: stored },
             Self::Put { value, .. } => Applied { stored: value, result: 0 },
             Self::Append { value, .. } => {
-                let longer = stored.wrapping_mul(APPEND_FACTOR).wrapping_add(value);
-                Applied { stored: longer, result: longer }
+                let appended = stored.wrapping_mul(APPEND_FACTOR).wrapping_add(value);
+                Applied { stored: appended, result: appended }
             }
             Self::CompareAndSet { expected, value, .. } => {
                 Applied { stored: if stored == expected { value } else { stored }, result: stored }
@@ -116,10 +119,10 @@ impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Get { key } => write!(f, "get k{key}"),
-            Self::Put { key, value } => write!(f, "put k{key} = {}", Shown(value)),
-            Self::Append { key, value } => write!(f, "append k{key} + {}", Shown(value)),
+            Self::Put { key, value } => write!(f, "put k{key} = {}", DisplayValue(value)),
+            Self::Append { key, value } => write!(f, "append k{key} + {}", DisplayValue(value)),
             Self::CompareAndSet { key, expected, value } => {
-                write!(f, "cas k{key} {} -> {}", Shown(expected), Shown(value))
+                write!(f, "cas k{key} {} -> {}", DisplayValue(expected), DisplayValue(value))
             }
         }
     }
@@ -131,14 +134,14 @@ const LIKELY_SERIALS: u64 = 1 << 24;
 
 /// A value as text: `0`, the command that wrote it, or 16 hexadecimal digits for the result of appends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shown(pub Value);
+pub struct DisplayValue(pub Value);
 
-impl fmt::Display for Shown {
+impl fmt::Display for DisplayValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The result of an append can also be a valid command word, but mostly one with very large numbers.
-        let likely =
+        let is_plausible =
             |command: &Command| command.client() < LIKELY_CLIENTS && command.serial() < LIKELY_SERIALS;
-        match Command::from_word(self.0).filter(likely) {
+        match Command::from_word(self.0).filter(is_plausible) {
             Some(command) => command.fmt(f),
             None if self.0 == 0 => f.write_str("0"),
             None => write!(f, "{:016x}", self.0),
@@ -150,44 +153,44 @@ impl fmt::Display for Shown {
 mod tests {
     use super::*;
 
-    fn done(stored: Value, result: Value) -> Applied {
+    fn applied(stored: Value, result: Value) -> Applied {
         Applied { stored, result }
     }
 
     #[test]
-    fn each_operation_does_what_it_says() {
-        assert_eq!(Operation::Get { key: 1 }.apply(7), done(7, 7));
-        assert_eq!(Operation::Put { key: 1, value: 9 }.apply(7), done(9, 0));
-        let set = Operation::CompareAndSet { key: 1, expected: 7, value: 9 };
-        assert_eq!(set.apply(7), done(9, 7));
-        assert_eq!(set.apply(8), done(8, 8));
-        let longer = 7u64.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(9);
-        assert_eq!(Operation::Append { key: 1, value: 9 }.apply(7), done(longer, longer));
+    fn operations_return_expected_value_and_result() {
+        assert_eq!(Operation::Get { key: 1 }.apply(7), applied(7, 7));
+        assert_eq!(Operation::Put { key: 1, value: 9 }.apply(7), applied(9, 0));
+        let cas = Operation::CompareAndSet { key: 1, expected: 7, value: 9 };
+        assert_eq!(cas.apply(7), applied(9, 7));
+        assert_eq!(cas.apply(8), applied(8, 8));
+        let appended = 7u64.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(9);
+        assert_eq!(Operation::Append { key: 1, value: 9 }.apply(7), applied(appended, appended));
     }
 
     #[test]
-    fn the_order_of_appends_counts() {
+    fn appends_do_not_commute() {
         let append = |stored, value| Operation::Append { key: 1, value }.apply(stored).stored;
         assert_ne!(append(append(0, 1), 2), append(append(0, 2), 1));
     }
 
     #[test]
-    fn an_append_can_be_undone() {
+    fn undo_append_restores_previous_value() {
         for (stored, value) in [(0, 0), (7, 9), (u64::MAX, 1), (APPEND_FACTOR, u64::MAX)] {
-            let longer = Operation::Append { key: 1, value }.apply(stored).stored;
-            assert_eq!(appended_to(longer, value), stored, "{stored} and {value}");
+            let appended = Operation::Append { key: 1, value }.apply(stored).stored;
+            assert_eq!(undo_append(appended, value), stored, "{stored} and {value}");
         }
     }
 
     #[test]
-    fn operations_read_well() {
+    fn operations_display_in_short_form() {
         let word = |serial| Command::new(0, serial).word();
-        let shown = |operation: Operation| operation.to_string();
-        assert_eq!(shown(Operation::Get { key: 3 }), "get k3");
-        assert_eq!(shown(Operation::Put { key: 3, value: word(4) }), "put k3 = c1#4");
-        assert_eq!(shown(Operation::Append { key: 0, value: word(2) }), "append k0 + c1#2");
-        let set = Operation::CompareAndSet { key: 3, expected: 0, value: word(5) };
-        assert_eq!(shown(set), "cas k3 0 -> c1#5");
-        assert_eq!(Shown(APPEND_FACTOR).to_string(), "9e3779b97f4a7c15");
+        let display = |operation: Operation| operation.to_string();
+        assert_eq!(display(Operation::Get { key: 3 }), "get k3");
+        assert_eq!(display(Operation::Put { key: 3, value: word(4) }), "put k3 = c1#4");
+        assert_eq!(display(Operation::Append { key: 0, value: word(2) }), "append k0 + c1#2");
+        let cas = Operation::CompareAndSet { key: 3, expected: 0, value: word(5) };
+        assert_eq!(display(cas), "cas k3 0 -> c1#5");
+        assert_eq!(DisplayValue(APPEND_FACTOR).to_string(), "9e3779b97f4a7c15");
     }
 }

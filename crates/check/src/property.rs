@@ -272,7 +272,7 @@ impl Property {
 
     /// What the property requires, in one sentence.
     #[must_use]
-    pub fn about(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::ElectionSafety => "At most one leader is elected in a term.",
             Self::LeaderAppendOnly => "A leader never overwrites or deletes entries in its log.",
@@ -411,8 +411,8 @@ impl FromStr for Property {
 
     /// Accepts the name or the title.
     fn from_str(text: &str) -> Result<Self, UnknownProperty> {
-        let named = |property: &Self| property.name() == text || property.title() == text;
-        Self::ALL.into_iter().find(named).ok_or_else(|| UnknownProperty(text.to_owned()))
+        let has_name = |property: &Self| property.name() == text || property.title() == text;
+        Self::ALL.into_iter().find(has_name).ok_or_else(|| UnknownProperty(text.to_owned()))
     }
 }
 
@@ -421,19 +421,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_titles_lead_back_to_their_property() {
+    fn property_names_and_titles_round_trip() {
         for (i, property) in Property::ALL.into_iter().enumerate() {
             assert_eq!(property as usize, i, "{property} is out of order");
             assert_eq!(property.name().parse(), Ok(property));
             assert_eq!(property.title().parse(), Ok(property));
             assert_eq!(property.name(), property.title().replace([' ', '-'], "_"));
-            assert!(property.about().ends_with('.'));
+            assert!(property.description().ends_with('.'));
             assert!(property.heading().len() <= 42, "the heading of {property} is too long");
         }
     }
 
     #[test]
-    fn other_words_are_refused_by_name() {
+    fn unknown_property_error_includes_the_name() {
         let error = "safety".parse::<Property>().unwrap_err();
         assert_eq!(error.to_string(), "unknown property `safety`");
     }

@@ -50,7 +50,7 @@ impl Error {
     }
 
     /// The text for standard error, if there is any.
-    pub(crate) fn to_text(&self) -> Option<String> {
+    pub(crate) fn render(&self) -> Option<String> {
         match &self.help {
             Some(help) => Some(format!("{}\nhelp: {help}", self.message)),
             None => (!self.message.is_empty()).then(|| self.message.clone()),
@@ -71,7 +71,7 @@ mod tests {
             (Error::diagnostics(["error: a\n", "error: b"]), Exit::Usage, Some("error: a\n\nerror: b")),
             (Error::silent(Exit::Interrupted), Exit::Interrupted, None),
         ] {
-            assert_eq!((error.exit(), error.to_text().as_deref()), (exit, text));
+            assert_eq!((error.exit(), error.render().as_deref()), (exit, text));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use whitewater_check::property::Property;
-use whitewater_report::result::Status;
+use whitewater_report::test_report::Status;
 use whitewater_report::totals::Tally;
 
 /// The result of the command, which decides its exit code.
@@ -48,8 +48,8 @@ impl Exit {
         }
     }
 
-    /// The result for all scenarios together. If several went wrong, the most serious counts: first differing runs,
-    /// then violations, then unmet expectations.
+    /// The combined result of all scenarios. The most severe failure wins: nondeterminism, then
+    /// violations, then unmet expectations.
     #[must_use]
     pub fn of(tally: &Tally, interrupted: bool) -> Self {
         if interrupted { Self::Interrupted } else { Status::of_scenarios(tally).into() }
@@ -61,10 +61,10 @@ impl Exit {
         Status::of_failure(property).into()
     }
 
-    /// The result of checking `files` files, `wrong` of which are not valid.
+    /// The result of checking `files` files, `invalid` of which are not valid.
     #[must_use]
-    pub fn of_files(files: usize, wrong: usize, interrupted: bool) -> Self {
-        match (files, wrong) {
+    pub fn of_files(files: usize, invalid: usize, interrupted: bool) -> Self {
+        match (files, invalid) {
             (_, _) if interrupted => Self::Interrupted,
             (0, _) => Self::NothingRan,
             (_, 0) => Self::Held,
@@ -98,27 +98,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_gravest_failure_decides() {
-        let nothing = Tally::default();
-        let held = Tally { scenarios: 2, held: 2, ..nothing };
-        let unmet = Tally { scenarios: 3, unmet: 1, ..held };
+    fn most_severe_failure_decides_the_exit_code() {
+        let empty = Tally::default();
+        let passed = Tally { scenarios: 2, held: 2, ..empty };
+        let unmet = Tally { scenarios: 3, unmet: 1, ..passed };
         let violated = Tally { scenarios: 4, violated: 1, ..unmet };
-        let differing = Tally { scenarios: 5, differing: 1, ..violated };
-        let codes = [nothing, held, unmet, violated, differing].map(|tally| Exit::of(&tally, false).code());
+        let nondeterministic = Tally { scenarios: 5, differing: 1, ..violated };
+        let codes =
+            [empty, passed, unmet, violated, nondeterministic].map(|tally| Exit::of(&tally, false).code());
         assert_eq!(codes, [4, 0, 3, 1, 6]);
-        assert_eq!(Exit::of(&differing, true), Exit::Interrupted);
+        assert_eq!(Exit::of(&nondeterministic, true), Exit::Interrupted);
     }
 
     #[test]
-    fn skipping_everything_is_running_nothing() {
+    fn all_scenarios_skipped_exits_as_nothing_ran() {
         let tally = Tally { scenarios: 2, skipped: 2, ..Tally::default() };
         assert_eq!(Exit::of(&tally, false), Exit::NothingRan);
         assert_eq!(Exit::of(&Tally { scenarios: 3, held: 1, ..tally }, false), Exit::Held);
     }
 
     #[test]
-    fn one_wrong_file_is_enough_and_no_file_is_nothing() {
-        let code = |(files, wrong)| Exit::of_files(files, wrong, false).code();
+    fn invalid_file_exits_with_2_and_no_files_with_4() {
+        let code = |(files, invalid)| Exit::of_files(files, invalid, false).code();
         assert_eq!([(0, 0), (3, 0), (3, 1), (1, 1)].map(code), [4, 0, 2, 2]);
         assert_eq!(Exit::of_files(3, 1, true), Exit::Interrupted);
     }

@@ -10,11 +10,11 @@ const DEFAULT_WIDTH: usize = 80;
 /// Longer lines are hard to read, even on a wide terminal.
 const MAX_WIDTH: usize = 110;
 
-/// A description with less room than this moves below its label.
-const MIN_ROOM: usize = 30;
+/// A description with fewer columns than this moves below its label.
+const MIN_DESCRIPTION_WIDTH: usize = 30;
 
 /// The indentation of a description below its label.
-const BELOW: usize = 10;
+const HANGING_INDENT: usize = 10;
 
 /// The width for help on this stream.
 pub(crate) fn width(stream: &Term) -> usize {
@@ -24,30 +24,30 @@ pub(crate) fn width(stream: &Term) -> usize {
 }
 
 /// Wraps help text, which may contain ANSI styles.
-pub(crate) fn wrapped(help: &str, width: usize) -> String {
-    help.lines().map(|line| wrapped_line(line.trim_end(), width) + "\n").collect()
+pub(crate) fn wrap(help: &str, width: usize) -> String {
+    help.lines().map(|line| wrap_line(line.trim_end(), width) + "\n").collect()
 }
 
-fn wrapped_line(line: &str, width: usize) -> String {
-    if columns(line) <= width || line.starts_with("  whitewater ") || line.starts_with("  {") {
+fn wrap_line(line: &str, width: usize) -> String {
+    if display_width(line) <= width || line.starts_with("  whitewater ") || line.starts_with("  {") {
         return line.to_owned();
     }
     let (label, text) = line.split_at(description_start(line));
-    let (mut out, mut indent) = (label.to_owned(), columns(label));
-    if indent + MIN_ROOM > width && indent > BELOW {
-        (out, indent) = (format!("{}\n{:BELOW$}", label.trim_end(), ""), BELOW);
+    let (mut out, mut indent) = (label.to_owned(), display_width(label));
+    if indent + MIN_DESCRIPTION_WIDTH > width && indent > HANGING_INDENT {
+        (out, indent) = (format!("{}\n{:HANGING_INDENT$}", label.trim_end(), ""), HANGING_INDENT);
     }
-    let mut filled = indent;
-    for (place, word) in text.split_whitespace().enumerate() {
-        if place > 0 && filled + 1 + columns(word) > width {
+    let mut column = indent;
+    for (index, word) in text.split_whitespace().enumerate() {
+        if index > 0 && column + 1 + display_width(word) > width {
             out += &format!("\n{:indent$}", "");
-            filled = indent;
-        } else if place > 0 {
+            column = indent;
+        } else if index > 0 {
             out.push(' ');
-            filled += 1;
+            column += 1;
         }
         out += word;
-        filled += columns(word);
+        column += display_width(word);
     }
     out
 }
@@ -59,6 +59,6 @@ fn description_start(line: &str) -> usize {
     line.len() - text.split_once(separator).map_or(text, |(_, rest)| rest.trim_start()).len()
 }
 
-fn columns(styled: &str) -> usize {
+fn display_width(styled: &str) -> usize {
     strip_str(styled).map(UnicodeWidthStr::width).sum()
 }

@@ -2,11 +2,11 @@
 //!
 //! ```no_run
 //! use std::process::ExitCode;
-//! use whitewater_systems::{Listed, SYSTEMS};
+//! use whitewater_systems::{SystemEntry, SYSTEMS};
 //!
 //! fn main() -> ExitCode {
 //!     // Your own system implements `whitewater_sim::replica::System`. Its runner is a `Simulation` of that type.
-//!     let mine = Listed { name: "mine", about: "My own Raft.", version: "0.1.0", supports: &[], runner: SYSTEMS[0].runner };
+//!     let mine = SystemEntry { name: "mine", about: "My own Raft.", version: "0.1.0", supports: &[], runner: SYSTEMS[0].runner };
 //!     whitewater_cli::main_with(&[mine])
 //! }
 //! ```
@@ -48,10 +48,10 @@ mod timeouts;
 
 pub use test_api::assert_suite;
 
-use crate::args::{Args, Command, Github};
+use crate::args::{Args, Command, GithubEnv};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::{print_error, say};
+use crate::output::{eprint, print_error};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
@@ -62,32 +62,32 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::atomic_file;
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// Runs the command for these systems, with the arguments and signals of this process.
 #[must_use]
-pub fn main_with(systems: &[Listed]) -> ExitCode {
-    panics::keep_quiet();
-    let exit = with_arguments(std::env::args_os(), systems, |mut asked| {
-        if asked.program != "whitewater" && std::env::var_os("CARGO").is_some() {
-            // `cargo run` started a program that is not on anybody's path.
-            asked.program = "cargo run --".to_owned();
+pub fn main_with(systems: &[SystemEntry]) -> ExitCode {
+    panics::install_hook();
+    let exit = with_arguments(std::env::args_os(), systems, |mut invocation| {
+        if invocation.program != "whitewater" && std::env::var_os("CARGO").is_some() {
+            // Under `cargo run` the executable is not on the PATH, so suggested commands must use Cargo too.
+            invocation.program = "cargo run --".to_owned();
         }
-        asked.args.common.github = Github::of_process();
-        let stop = interrupt::flag(asked.args.command.has_results_on_the_way());
-        prepare(asked, systems, &stop)
+        invocation.args.common.github = GithubEnv::from_env();
+        let stop = interrupt::install_handler(invocation.args.command.has_partial_results());
+        execute(invocation, systems, &stop)
     });
     ExitCode::from(exit.code())
 }
 
-/// Runs the command with these arguments. The first one is the name of the program. Raising `stop` ends the command
-/// like a signal.
-pub fn command(args: impl IntoIterator<Item = OsString>, systems: &[Listed], stop: &AtomicBool) -> Exit {
-    with_arguments(args, systems, |asked| prepare(asked, systems, stop))
+/// Runs the command with these arguments, of which the first is the program name. Setting `stop`
+/// interrupts the command like a signal.
+pub fn command(args: impl IntoIterator<Item = OsString>, systems: &[SystemEntry], stop: &AtomicBool) -> Exit {
+    with_arguments(args, systems, |invocation| execute(invocation, systems, stop))
 }
 
 /// The parsed command line.
-struct Asked {
+struct Invocation {
     /// The name of the program.
     program: String,
     args: Args,
@@ -98,59 +98,60 @@ struct Asked {
 /// Passes the parsed command line to `run`, unless it is invalid or only requests help.
 fn with_arguments(
     args: impl IntoIterator<Item = OsString>,
-    systems: &[Listed],
-    run: impl FnOnce(Asked) -> Exit,
+    systems: &[SystemEntry],
+    run: impl FnOnce(Invocation) -> Exit,
 ) -> Exit {
     let args: Vec<OsString> = args.into_iter().collect();
-    let program = args::program(args.first());
-    parse(args, program.clone()).map_or_else(|refusal| refuse(&refusal, &first_steps(&program, systems)), run)
+    let program = args::program_name(args.first());
+    parse(args, program.clone())
+        .map_or_else(|error| print_clap_message(&error, &getting_started(&program, systems)), run)
 }
 
-fn parse(args: Vec<OsString>, program: String) -> Result<Asked, clap::Error> {
+fn parse(args: Vec<OsString>, program: String) -> Result<Invocation, clap::Error> {
     let matches = Args::command().try_get_matches_from(args)?;
     let mut args = Args::from_arg_matches(&matches)?;
     let source = || matches.subcommand()?.1.value_source("report_dir");
     let default_report_dir =
         args.command.report_dir().is_some() && source() == Some(ValueSource::DefaultValue);
-    Ok(Asked { program, args, default_report_dir })
+    Ok(Invocation { program, args, default_report_dir })
 }
 
 /// Runs the command with its project file and its external program.
-fn prepare(mut asked: Asked, systems: &[Listed], stop: &AtomicBool) -> Exit {
-    let done = catch_unwind(AssertUnwindSafe(|| {
-        let started = startup::open_project(&mut asked, stop)
-            .and_then(|()| startup::start_systems(&mut asked, systems));
+fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop: &AtomicBool) -> Exit {
+    let result = catch_unwind(AssertUnwindSafe(|| {
+        let started = startup::open_project(&mut invocation, stop)
+            .and_then(|()| startup::start_systems(&mut invocation, systems));
         let systems = match started {
             Ok(systems) => systems,
             Err(error) => return print_error(error),
         };
-        asked.args.common.unused_project = startup::unused_project(&mut asked.args, &systems);
-        // A campaign can take hours, so its user needs to know now. A reader of a CI log looks at the end.
-        if matches!(asked.args.command, Command::Test(_) | Command::Fuzz(_)) {
-            startup::warn_of_unused_project(&asked.args.common);
+        invocation.args.common.unused_project = startup::unused_project(&mut invocation.args, &systems);
+        // Warn before a campaign, which can take hours, and again at the end, where CI logs are read.
+        if matches!(invocation.args.command, Command::Test(_) | Command::Fuzz(_)) {
+            startup::warn_of_unused_project(&invocation.args.common);
         }
-        let exit = obey(&asked, &systems, stop).unwrap_or_else(print_error);
+        let exit = dispatch(&invocation, &systems, stop).unwrap_or_else(print_error);
         if exit == Exit::Held {
-            startup::warn_of_unused_project(&asked.args.common);
+            startup::warn_of_unused_project(&invocation.args.common);
         }
         exit
     }));
-    if asked.args.common.program.is_some() {
-        program::end_all();
+    if invocation.args.common.program.is_some() {
+        program::kill_all();
     }
-    done.unwrap_or_else(|panic| {
-        panics::report(panic.as_ref());
+    result.unwrap_or_else(|panic| {
+        panics::report_internal_error(panic.as_ref());
         Exit::Internal
     })
 }
 
-fn obey(asked: &Asked, systems: &[Listed], stop: &AtomicBool) -> Result<Exit, Error> {
-    let Asked { program, args: Args { common, command }, .. } = asked;
+fn dispatch(invocation: &Invocation, systems: &[SystemEntry], stop: &AtomicBool) -> Result<Exit, Error> {
+    let Invocation { program, args: Args { common, command }, .. } = invocation;
     match command {
         Command::Test(test) => commands::test::test(test, common, program, systems, stop),
-        Command::Run(run) => commands::run::run(run, common, program, systems, stop),
+        Command::Run(run) => commands::run::try_test(run, common, program, systems, stop),
         Command::Replay(replay) => commands::replay::replay(replay, common, program, systems),
-        Command::Shrink(one) => commands::shrink::shrink(one, common, program, systems, stop),
+        Command::Shrink(shrink) => commands::shrink::shrink(shrink, common, program, systems, stop),
         Command::Why(why) => commands::why::why(why, common, program, systems),
         Command::Fuzz(fuzz) => commands::fuzz::fuzz(fuzz, common, program, systems, stop),
         Command::Explore(explore) => commands::explore::explore(explore, common, program, systems, stop),
@@ -170,8 +171,8 @@ fn obey(asked: &Asked, systems: &[Listed], stop: &AtomicBool) -> Result<Exit, Er
     }
 }
 
-/// The first commands to try, for users who typed no command.
-fn first_steps(program: &str, systems: &[Listed]) -> String {
+/// The commands to suggest when the user gives none.
+fn getting_started(program: &str, systems: &[SystemEntry]) -> String {
     let steps = [
         ("test", "run the whole test suite on the Raft that whitewater.toml names"),
         ("run campaign/small --seeds 200", "run a built-in scenario with 200 seeds"),
@@ -180,34 +181,39 @@ fn first_steps(program: &str, systems: &[Listed]) -> String {
         ("--help", "see all commands"),
     ];
     // The planted bugs belong to the default system, which a user's own command may not have.
-    let has_bugs = input::overrides::own_system(systems).is_none();
-    let steps = steps.iter().filter(|(typed, _)| has_bugs || !typed.contains("--bug"));
-    let steps = steps.map(|(typed, what)| format!("\n  {program} {typed}\n      {what}"));
+    let has_bugs = input::overrides::custom_system(systems).is_none();
+    let steps = steps.iter().filter(|(command, _)| has_bugs || !command.contains("--bug"));
+    let steps = steps.map(|(command, description)| format!("\n  {program} {command}\n      {description}"));
     format!("To get started:{}", steps.collect::<String>())
 }
 
-fn missing_scenario(first_steps: &str) -> Error {
-    Error::usage(format!("missing a scenario or a folder of scenarios\n\n{first_steps}"))
+fn missing_scenario(getting_started_text: &str) -> Error {
+    Error::usage(format!("missing a scenario or a folder of scenarios\n\n{getting_started_text}"))
 }
 
 /// Prints a message from clap: an error, or the requested help.
-fn refuse(refusal: &clap::Error, first_steps: &str) -> Exit {
-    if refusal.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-        let about = Args::command().get_about().unwrap_or_default().to_string();
-        say(format_args!("{}\n{first_steps}", help::wrapped(&about, help::width(&Term::stderr()))));
+fn print_clap_message(error: &clap::Error, getting_started_text: &str) -> Exit {
+    if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        let description = Args::command().get_about().unwrap_or_default().to_string();
+        eprint(format_args!(
+            "{}\n{getting_started_text}",
+            help::wrap(&description, help::width(&Term::stderr()))
+        ));
         return Exit::Usage;
     }
-    if refusal.kind() == ErrorKind::MissingRequiredArgument && refusal.to_string().contains("<SCENARIO|DIR>")
-    {
-        return print_error(missing_scenario(first_steps));
+    if error.kind() == ErrorKind::MissingRequiredArgument && error.to_string().contains("<SCENARIO|DIR>") {
+        return print_error(missing_scenario(getting_started_text));
     }
-    let text = refusal.render();
+    let text = error.render();
     let styled = |colored| if colored { text.ansi().to_string() } else { text.to_string() };
-    if refusal.use_stderr() {
+    if error.use_stderr() {
         let _ = write!(stderr(), "{}", styled(output::is_colored(&stderr())));
         return Exit::Usage;
     }
-    let help = help::wrapped(&styled(output::is_colored(&stdout())), help::width(&Term::stdout()));
-    let said = write!(stdout(), "{help}");
-    said.map_or_else(|error| print_error(output::verdict_on("standard output", &error)), |()| Exit::Held)
+    let help = help::wrap(&styled(output::is_colored(&stdout())), help::width(&Term::stdout()));
+    let written = write!(stdout(), "{help}");
+    written.map_or_else(
+        |error| print_error(output::report_write_error("standard output", &error)),
+        |()| Exit::Held,
+    )
 }

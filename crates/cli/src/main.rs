@@ -1,8 +1,8 @@
 //! The command `whitewater` with its built-in systems.
 
 use std::process::ExitCode;
-use whitewater_systems::{BROKEN, SYSTEMS};
+use whitewater_systems::{SYSTEMS, THIRD_PARTY};
 
 fn main() -> ExitCode {
-    whitewater_cli::main_with(&[SYSTEMS, BROKEN].concat())
+    whitewater_cli::main_with(&[SYSTEMS, THIRD_PARTY].concat())
 }

@@ -4,7 +4,7 @@ use crate::exit::Exit;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// Runs `whitewater test` on a system, with further arguments such as `["--profile", "ci"]`.
 ///
@@ -21,20 +21,20 @@ use whitewater_systems::Listed;
 /// If the command does not exit with 0. The message contains the report.
 #[track_caller]
 #[allow(clippy::print_stdout, reason = "the test harness captures only what the macro prints")]
-pub fn assert_suite(system: Listed, args: &[&str]) {
+pub fn assert_suite(system: SystemEntry, args: &[&str]) {
     let folder = tempfile::tempdir().expect("cannot create a temporary folder for the report");
     let output = folder.path().join("report");
     let is_given = |flag: &str| args.iter().any(|argument| argument.starts_with(flag));
-    let start = ["cargo run --", "test", "--system", system.name];
-    let mut line: Vec<OsString> = start.iter().chain(args).map(OsString::from).collect();
+    let base_args = ["cargo run --", "test", "--system", system.name];
+    let mut argv: Vec<OsString> = base_args.iter().chain(args).map(OsString::from).collect();
     if !is_given("--report-dir") {
         let test = std::thread::current().name().unwrap_or(system.name).replace("::", "-");
-        line.extend(["--report-dir".into(), Path::new("reports").join(test).into()]);
+        argv.extend(["--report-dir".into(), Path::new("reports").join(test).into()]);
     }
     if !is_given("-o") && !is_given("--output") {
-        line.extend(["--output".into(), output.clone().into()]);
+        argv.extend(["--output".into(), output.clone().into()]);
     }
-    let exit = crate::command(line, &[system], &AtomicBool::new(false));
+    let exit = crate::command(argv, &[system], &AtomicBool::new(false));
     let report = std::fs::read_to_string(output).unwrap_or_default();
     assert!(exit == Exit::Held, "`whitewater test` exited with {}\n{report}", exit.code());
     print!("{report}");

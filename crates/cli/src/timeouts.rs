@@ -61,7 +61,7 @@ impl Timeouts {
     }
 
     /// How long a campaign's thread may show no progress. A program's own timeouts must expire first.
-    pub(crate) fn watchdog(self, has_program: bool) -> Duration {
+    pub(crate) fn watchdog_timeout(self, has_program: bool) -> Duration {
         if has_program {
             self.program_start() + self.program_step() * STEPS_WITHOUT_PROGRESS + DEFAULT_RUST_STEP
         } else {

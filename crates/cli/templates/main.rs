@@ -6,9 +6,10 @@ mod adapter;
 mod raft;
 
 use std::process::ExitCode;
+use whitewater::SystemEntry;
 use whitewater::prelude::*;
 
-const MY_RAFT: Listed = Listed {
+const MY_RAFT: SystemEntry = SystemEntry {
     name: "my-raft",
     about: "The Raft that this crate tests.",
     version: env!("CARGO_PKG_VERSION"),

@@ -1,16 +1,18 @@
-//! The visitor's changes to a run, which the debugger makes.
+//! The user's edits to a run, applied through the debugger.
 
 use serde::Deserialize;
-use whitewater_campaign::debug::command::{Command, Goal};
-use whitewater_campaign::debug::{Answer, Debugger};
+use whitewater_campaign::debug::command::{Command, GotoTarget};
+use whitewater_campaign::debug::{Debugger, Response};
 use whitewater_check::types::NodeId;
-use whitewater_scenario::plan::{Act, Ask, Direction, Interference, MessagePick, Order, Target, TimelineAct};
+use whitewater_scenario::plan::{
+    Action, AdminRequest, Direction, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry,
+};
 
 #[derive(Deserialize)]
 pub(crate) struct Edit {
     /// The number of trace records before the change.
     after: usize,
-    action: Action,
+    action: EditKind,
     node: u8,
     /// The other end of a link.
     peer: u8,
@@ -20,7 +22,7 @@ pub(crate) struct Edit {
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Action {
+enum EditKind {
     Crash,
     Restart,
     Isolate,
@@ -31,47 +33,49 @@ enum Action {
 }
 
 impl Edit {
-    /// Makes the change. The debugger is then at the moment of the change.
+    /// Applies the edit, and leaves the debugger at that point of the run.
     pub(crate) fn apply(&self, debugger: &mut Debugger) -> Result<(), String> {
-        // Each request gets a client of its own, so that it waits for no other.
-        let client = |entry: &TimelineAct| if let Act::Ask(_, client, _) = entry.act { client } else { 0 };
-        let last_client = debugger.plan().timeline.iter().map(client).max().unwrap_or(0);
-        let act = self.act(debugger.plan().nodes, last_client.saturating_add(1))?;
-        let lasts = Some(u64::from(self.lasts_ms) * 1_000_000).filter(|lasts| *lasts > 0 && act.can_end());
-        let moment = debugger.recording().moments.partition_point(|moment| moment.noted < self.after);
-        debugger.obey(&Command::Go(Goal::Start));
-        debugger.obey(&Command::Step(moment));
-        let is_over = debugger.cursor() == debugger.recording().last();
-        match debugger.obey(&Command::Act(act, lasts)) {
-            Answer::Cannot(_) if !is_over && matches!(self.action, Action::Transfer) => {
+        // Each request gets its own client, so that it does not wait for an earlier request.
+        let client_of =
+            |entry: &TimelineEntry| if let Action::Ask(_, client_of, _) = entry.act { client_of } else { 0 };
+        let last_client = debugger.plan().timeline.iter().map(client_of).max().unwrap_or(0);
+        let action = self.to_action(debugger.plan().nodes, last_client.saturating_add(1))?;
+        let duration =
+            Some(u64::from(self.lasts_ms) * 1_000_000).filter(|duration| *duration > 0 && action.can_end());
+        let moment = debugger.stop_index().moments.partition_point(|moment| moment.noted < self.after);
+        debugger.dispatch(&Command::Go(GotoTarget::Start));
+        debugger.dispatch(&Command::Step(moment));
+        let at_end = debugger.cursor() == debugger.stop_index().last();
+        match debugger.dispatch(&Command::Act(action, duration)) {
+            Response::Cannot(_) if !at_end && matches!(self.action, EditKind::Transfer) => {
                 Err("That has no effect at this step: there is no leader, or fault injection has ended.".to_owned())
             }
-            Answer::Cannot(_) if is_over => Err("The run ends here. Step back, and try again.".to_owned()),
-            Answer::Cannot(_) => Err("That has no effect at this step: the node is already in that state, or fault injection has ended.".to_owned()),
+            Response::Cannot(_) if at_end => Err("The run ends here. Step back, and try again.".to_owned()),
+            Response::Cannot(_) => Err("That has no effect at this step: the node is already in that state, or fault injection has ended.".to_owned()),
             _ => Ok(()),
         }
     }
 
-    fn act(&self, nodes: u8, client: u32) -> Result<Act, String> {
+    fn to_action(&self, nodes: u8, client: u32) -> Result<Action, String> {
         if self.node.max(self.peer) >= nodes {
             return Err(format!("The cluster has only {nodes} nodes."));
         }
-        let (node, both) =
+        let (node, link_ends) =
             (Target::Nodes(NodeId(self.node).bit()), NodeId(self.node).bit() | NodeId(self.peer).bit());
         Ok(match self.action {
-            Action::Crash => Act::Crash(node),
-            Action::Restart => Act::Restart(node),
-            Action::Isolate => Act::Isolate(node, Direction::Both),
-            Action::Cut if self.node == self.peer => {
+            EditKind::Crash => Action::Crash(node),
+            EditKind::Restart => Action::Restart(node),
+            EditKind::Isolate => Action::Isolate(node, Direction::Both),
+            EditKind::Cut if self.node == self.peer => {
                 return Err("Choose two different nodes for a link.".to_owned());
             }
-            Action::Cut => Act::Intercept(
-                MessagePick { kind: None, from: both, to: both, term: None, nth: None },
+            EditKind::Cut => Action::Intercept(
+                MessageFilter { kind: None, from: link_ends, to: link_ends, term: None, nth: None },
                 Interference::Drop,
             ),
-            Action::Write => Act::Ask(node, client, Ask::Put(0)),
-            Action::Read => Act::Ask(node, client, Ask::Get(0)),
-            Action::Transfer => Act::Administer(Target::Leader, Order::Transfer(node)),
+            EditKind::Write => Action::Ask(node, client, ScriptedRequest::Put(0)),
+            EditKind::Read => Action::Ask(node, client, ScriptedRequest::Get(0)),
+            EditKind::Transfer => Action::Administer(Target::Leader, AdminRequest::Transfer(node)),
         })
     }
 }

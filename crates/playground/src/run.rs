@@ -1,16 +1,16 @@
-//! One run, as its page and as a file for the command.
+//! Runs one seed, and returns its HTML page and a scenario file for the CLI.
 
-use crate::setup::{FILE, Loaded, Setup, lines, runner};
+use crate::setup::{FILE_NAME, LoadedSetup, Setup, join_lines, runner};
 use serde_json::{Value, json};
 use whitewater_campaign::debug::command::Command;
-use whitewater_campaign::debug::{Answer, Debugger};
+use whitewater_campaign::debug::{Debugger, Response};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_report::html::recorded::RecordedRun;
 use whitewater_report::html::run_page;
-use whitewater_report::subject::{Asked, Subject};
+use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::scenario::Seeds;
 
-/// Each change repeats the run.
+/// The limit on edits, because each edit repeats the run.
 const MAX_EDITS: usize = 100;
 
 pub(crate) fn run(setup: &Setup) -> Result<Value, String> {
@@ -20,51 +20,53 @@ pub(crate) fn run(setup: &Setup) -> Result<Value, String> {
         ));
     }
     let original = setup.load()?;
-    original.try_seed(original.batch().new_runner().as_mut(), original.seed)?;
-    let mut warnings = lines(original.scenario.warnings());
-    let (is_capsule, has_fixed_seed) =
-        (original.scenario.found().is_some(), matches!(original.scenario.seeds(), Seeds::Fixed(_)));
+    original.run_seed(original.batch().new_runner().as_mut(), original.seed)?;
+    let mut warnings = join_lines(original.scenario.warnings());
+    let (is_capsule, has_fixed_seed) = (
+        original.scenario.recorded_failure().is_some(),
+        matches!(original.scenario.seeds(), Seeds::Fixed(_)),
+    );
     let name = original.scenario.name().to_owned();
 
-    let mut debugger = Debugger::of_batch(&original.batch(), false).map_err(|why| why.to_string())?;
+    let mut debugger = Debugger::from_batch(&original.batch(), false).map_err(|error| error.to_string())?;
     setup.edits.iter().try_for_each(|edit| edit.apply(&mut debugger))?;
-    let file = match debugger.obey(&Command::Save(FILE.to_owned())) {
-        Answer::Save(_, text) if !is_capsule || !setup.edits.is_empty() => text,
+    let file = match debugger.dispatch(&Command::Save(FILE_NAME.to_owned())) {
+        Response::Save(_, text) if !is_capsule || !setup.edits.is_empty() => text,
         _ => original.scenario.text().to_owned(),
     };
 
-    // A changed run is drawn from its file, whose timeline has the changes.
-    let written = Loaded::new(&file, "", "")?;
-    let command = if written.scenario.found().is_some() { "replay" } else { "run" };
-    let Loaded { scenario, overrides, seed } = if setup.edits.is_empty() { original } else { written };
-    let asked = Asked { program: "whitewater".to_owned(), overrides, ..Asked::default() };
+    // An edited run is rendered from its saved file, whose timeline contains the edits.
+    let saved = LoadedSetup::new(&file, "", "")?;
+    let command = if saved.scenario.recorded_failure().is_some() { "replay" } else { "run" };
+    let LoadedSetup { scenario, overrides, seed } = if setup.edits.is_empty() { original } else { saved };
+    let options = CommandOptions { program: "whitewater".to_owned(), overrides, ..CommandOptions::default() };
     let subject = Subject {
         name: name.clone(),
-        file: FILE.to_owned(),
+        file: FILE_NAME.to_owned(),
         scenario,
-        seeds: SeedRange::one(seed),
+        seeds: SeedRange::single(seed),
         fixed: has_fixed_seed,
-        asked,
+        asked: options,
     };
-    let recorded = RecordedRun::new(subject, runner).map_err(|why| why.to_string())?;
-    if !setup.edits.is_empty() && recorded.shown().verdict.unmet_but_stall().next().is_some() {
+    let recorded = RecordedRun::new(subject, runner).map_err(|error| error.to_string())?;
+    if !setup.edits.is_empty() && recorded.view().verdict.unmet_except_stall().next().is_some() {
         warnings += "\nThe scenario's expectations were written for the run without your changes.";
     }
     if !recorded.is_reproduced() {
         warnings += "\nThis run differs from the one that the capsule records: the capsule was edited, or is from another version.";
     }
-    let shown = recorded.with_aftermath();
+    let view = recorded.with_aftermath();
     Ok(json!({
-        "page": run_page(&shown),
+        "page": run_page(&view),
         "file": file,
         "command": command,
         "name": name,
-        "digest": format!("{:#018x}", shown.verdict.digest),
-        "bug": shown.verdict.bug,
-        "nodes": shown.verdict.nodes,
+        "digest": format!("{:#018x}", view.verdict.digest),
+        "bug": view.verdict.bug,
+        "nodes": view.verdict.nodes,
         "is_capsule": is_capsule,
         "has_fixed_seed": has_fixed_seed,
-        "changed_at": debugger.moment().noted,
+        "changed_at": debugger.current_stop().noted,
         "warnings": warnings.trim(),
     }))
 }

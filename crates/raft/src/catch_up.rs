@@ -1,39 +1,39 @@
 //! Tracks followers that catch up from a chunked snapshot, and decides when the leader may compact its log.
 //!
-//! Under load, a leader can take snapshots faster than it can send one. If it compacted on schedule, the
-//! follower would need another snapshot after each one. So the leader postpones compaction while the follower
-//! receives the snapshot and then the entries after it. It stops waiting for a follower that falls silent or
-//! does not gain on the log, which it measures in rounds as in thesis §4.2.1.
+//! Under load, a leader can take snapshots faster than it can send one. If it compacted on schedule,
+//! the follower would need another snapshot after each one. So the leader postpones compaction while
+//! the follower receives the snapshot and the entries after it. It stops waiting if the follower
+//! stops responding or does not reduce its lag, which is measured in rounds as in thesis §4.2.1.
 
 use alloc::vec::Vec;
 
-use crate::progress::Partial;
+use crate::progress::PartialSnapshot;
 use crate::types::{Index, NodeId, Snapshot};
 
 /// The chunked snapshots in flight.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Pieces {
+pub(crate) struct SnapshotTransfers {
     /// The snapshot that this node is receiving.
-    pub(crate) incoming: Option<Partial>,
-    /// Empty unless this node leads.
-    receivers: Vec<Receiver>,
+    pub(crate) incoming: Option<PartialSnapshot>,
+    /// The followers that are catching up from a snapshot. Empty unless this node is the leader.
+    receivers: Vec<SnapshotReceiver>,
 }
 
 /// A follower that was sent a chunk and has not caught up since.
 #[derive(Clone, Copy, Debug, Hash)]
-struct Receiver {
+struct SnapshotReceiver {
     node: NodeId,
-    sent: Partial,
-    /// Heartbeats left until the follower counts as silent. 0 before its first reply.
-    patience: u32,
-    /// The index that ends the current round. The first round is the snapshot.
-    goal: Index,
+    partial: PartialSnapshot,
+    /// Heartbeats left until the follower counts as unresponsive. 0 before its first reply.
+    heartbeats_left: u32,
+    /// The index at which the current catch-up round ends. The first round is the snapshot.
+    target_index: Index,
     /// The number of applied entries that the follower lacked when the round began.
     lag: u64,
 }
 
-impl Pieces {
-    pub(crate) fn forget_receivers(&mut self) {
+impl SnapshotTransfers {
+    pub(crate) fn clear_receivers(&mut self) {
         self.receivers.clear();
     }
 
@@ -42,67 +42,88 @@ impl Pieces {
     }
 
     pub(crate) fn is_sending(&self, snapshot: &Snapshot) -> bool {
-        self.receivers.iter().any(|receiver| receiver.sent.snapshot == *snapshot)
+        self.receivers.iter().any(|receiver| receiver.partial.snapshot == *snapshot)
     }
 
     /// Returns true if compaction must wait for a follower.
-    pub(crate) fn holds_log(&self) -> bool {
-        self.receivers.iter().any(|receiver| receiver.patience > 0)
+    pub(crate) fn blocks_compaction(&self) -> bool {
+        self.receivers.iter().any(|receiver| receiver.heartbeats_left > 0)
     }
 
-    pub(crate) fn heartbeat(&mut self) {
+    pub(crate) fn on_heartbeat(&mut self) {
         for receiver in &mut self.receivers {
-            receiver.patience = receiver.patience.saturating_sub(1);
+            receiver.heartbeats_left = receiver.heartbeats_left.saturating_sub(1);
         }
     }
 
-    /// The snapshot to send to a follower. Once the follower responds, the leader finishes the snapshot
-    /// that it has begun, even if it has a newer one.
-    pub(crate) fn next_for(&self, to: NodeId, match_index: Index, latest: Snapshot) -> Partial {
-        let continues = |Receiver { node, sent, patience, .. }: &&Receiver| {
-            *node == to && (sent.arrived > 0 || *patience > 0) && sent.snapshot.last_index > match_index
+    /// Returns the snapshot to send to a follower. Once the follower has replied, the leader finishes
+    /// the transfer in progress, even if it has a newer snapshot.
+    pub(crate) fn snapshot_for(&self, to: NodeId, match_index: Index, latest: Snapshot) -> PartialSnapshot {
+        let is_resumable = |SnapshotReceiver { node, partial, heartbeats_left, .. }: &&SnapshotReceiver| {
+            *node == to
+                && (partial.arrived > 0 || *heartbeats_left > 0)
+                && partial.snapshot.last_index > match_index
         };
-        let begun = self.receivers.iter().find(continues);
-        begun.map_or(Partial { snapshot: latest, arrived: 0 }, |receiver| receiver.sent)
+        let in_progress = self.receivers.iter().find(is_resumable);
+        in_progress.map_or(PartialSnapshot { snapshot: latest, arrived: 0 }, |receiver| receiver.partial)
     }
 
     /// Records that a chunk of this snapshot was sent.
-    pub(crate) fn sent(&mut self, node: NodeId, sent: Partial) {
-        let new = Receiver { node, sent, patience: 0, goal: sent.snapshot.last_index, lag: u64::MAX };
+    pub(crate) fn sent(&mut self, node: NodeId, sent: PartialSnapshot) {
+        let new = SnapshotReceiver {
+            node,
+            partial: sent,
+            heartbeats_left: 0,
+            target_index: sent.snapshot.last_index,
+            lag: u64::MAX,
+        };
         match self.receivers.iter_mut().find(|receiver| receiver.node == node) {
-            Some(known) => *known = Receiver { patience: known.patience, ..new },
+            Some(existing) => {
+                *existing = SnapshotReceiver { heartbeats_left: existing.heartbeats_left, ..new }
+            }
             None => self.receivers.push(new),
         }
     }
 
     /// Records a reply to a chunk of any snapshot, and returns the snapshot that the follower is being sent.
-    pub(crate) fn replied(&mut self, from: NodeId, patience: u32) -> Option<&mut Partial> {
+    pub(crate) fn record_reply(
+        &mut self,
+        from: NodeId,
+        heartbeats_left: u32,
+    ) -> Option<&mut PartialSnapshot> {
         let receiver = self.receivers.iter_mut().find(|receiver| receiver.node == from)?;
-        receiver.patience = patience;
-        Some(&mut receiver.sent)
+        receiver.heartbeats_left = heartbeats_left;
+        Some(&mut receiver.partial)
     }
 
     /// Records that a follower's matchIndex has advanced.
     #[inline]
-    pub(crate) fn advanced(&mut self, from: NodeId, match_index: Index, last_applied: Index, patience: u32) {
+    pub(crate) fn record_progress(
+        &mut self,
+        from: NodeId,
+        match_index: Index,
+        last_applied: Index,
+        heartbeats_left: u32,
+    ) {
         if !self.receivers.is_empty() {
             self.receivers.retain_mut(|receiver| {
-                receiver.node != from || receiver.advance(match_index, last_applied, patience)
+                receiver.node != from || receiver.advance(match_index, last_applied, heartbeats_left)
             });
         }
     }
 }
 
-impl Receiver {
+impl SnapshotReceiver {
     /// Returns false if the follower has caught up, or has finished a round without reducing its lag.
-    fn advance(&mut self, match_index: Index, last_applied: Index, patience: u32) -> bool {
-        self.patience = patience;
-        if match_index < self.goal {
+    fn advance(&mut self, match_index: Index, last_applied: Index, heartbeats_left: u32) -> bool {
+        self.heartbeats_left = heartbeats_left;
+        if match_index < self.target_index {
             return true;
         }
         let lag = last_applied.saturating_sub(match_index);
-        let gains = (1..self.lag).contains(&lag);
-        (self.goal, self.lag) = (last_applied, lag);
-        gains
+        // A lag of 0 means that the follower has caught up, so compaction need not wait any longer.
+        let is_gaining = (1..self.lag).contains(&lag);
+        (self.target_index, self.lag) = (last_applied, lag);
+        is_gaining
     }
 }

@@ -1,4 +1,4 @@
-//! Who has heard whom, and when: CheckQuorum (thesis §6.2) and nodes that stay with their leader (§4.2.3).
+//! CheckQuorum (thesis §6.2), and protection against disruptive candidates (thesis §4.2.3).
 
 use alloc::vec::Vec;
 
@@ -10,49 +10,54 @@ use crate::node::Node;
 use crate::types::{NodeId, Role};
 
 impl<C: Clone> Node<C> {
-    /// Returns true if the node has heard a leader within the shortest election timeout. A leader hears itself, as long
-    /// as it hears a majority. A node without features is not told the time, although others may ask it for a pre-vote: it
-    /// hears its leader until its election timer has run out.
-    pub(crate) fn hears_leader(&self) -> bool {
-        let patience = self.features.election_timeout_min;
+    /// Returns true if this node has heard from a leader within the min election timeout. A leader
+    /// counts itself as active while it is in contact with a quorum.
+    pub(crate) fn has_active_leader(&self) -> bool {
+        let timeout = self.features.election_timeout_min;
         match self.state.role {
-            Role::Leader => !self.features.check_quorum || self.hears_quorum(patience),
+            Role::Leader => !self.features.check_quorum || self.has_active_quorum(timeout),
+            // Without these features the node has no clock, but peers may still request a pre-vote.
+            // It then treats its leader as active until the election timer fires.
             Role::Follower | Role::Candidate if !self.features.pre_vote && !self.features.check_quorum => {
                 self.state.leader.is_some()
             }
-            Role::Follower | Role::Candidate => {
-                self.contact.leader.is_some_and(|heard| self.now.saturating_sub(heard) < patience)
-            }
+            Role::Follower | Role::Candidate => self
+                .last_contact
+                .leader
+                .is_some_and(|last_contact| self.now.saturating_sub(last_contact) < timeout),
         }
     }
 
-    /// Returns true if this leader has heard a majority, itself included, within `patience`.
-    fn hears_quorum(&self, patience: Time) -> bool {
-        let is_near = |(slot, &heard): (usize, &Time)| {
-            slot == self.own_slot || (self.rules.is_in_touch)(heard, self.now, patience)
+    /// Returns true if this leader has heard from a majority, itself included, within the timeout.
+    fn has_active_quorum(&self, timeout: Time) -> bool {
+        let is_active = |(slot, &last_contact): (usize, &Time)| {
+            slot == self.own_slot || (self.rules.is_in_touch)(last_contact, self.now, timeout)
         };
-        let near = self.contact.voters.iter().enumerate().filter(|voter| is_near(*voter));
-        if self.all_vote {
-            return (self.rules.leads_on)(near.count(), self.state.voters.len());
+        let active = self.last_contact.voters.iter().enumerate().filter(|voter| is_active(*voter));
+        if self.has_simple_quorum {
+            return (self.rules.leads_on)(active.count(), self.state.voters.len());
         }
-        let near: Vec<NodeId> = near.map(|(slot, _)| self.state.voters[slot]).collect();
-        let count = |half: NodeSet| near.iter().filter(|node| half.contains(**node)).count();
-        self.halves().all(|half| (self.rules.leads_on)(count(half), half.len()))
+        // Learners do not count, and a joint configuration needs a majority of both voter sets (§6).
+        let active: Vec<NodeId> = active.map(|(slot, _)| self.state.voters[slot]).collect();
+        let count = |voters: NodeSet| active.iter().filter(|node| voters.contains(**node)).count();
+        self.voter_sets().all(|voters| (self.rules.leads_on)(count(voters), voters.len()))
     }
 
-    /// thesis §6.2: a leader that hears no majority for an election timeout becomes a follower, so that its clients turn to
-    /// another node. Returns true if it does.
-    pub(crate) fn steps_down_unheard(&mut self, out: &mut impl Effects<C>) -> bool {
-        let is_alone = self.features.check_quorum && !self.hears_quorum(self.features.election_timeout_max);
-        if is_alone {
+    /// Steps down if this leader has not heard from a majority for an election timeout, so that its
+    /// clients retry on another node (thesis §6.2). Returns true if it stepped down.
+    pub(crate) fn step_down_if_isolated(&mut self, out: &mut impl Effects<C>) -> bool {
+        let is_isolated =
+            self.features.check_quorum && !self.has_active_quorum(self.features.election_timeout_max);
+        if is_isolated {
             self.become_follower(self.state.current_term, None, out);
         }
-        is_alone
+        is_isolated
     }
 
-    /// thesis §4.2.3: returns true if a node that hears a leader ignores this message, because it asks for a vote.
+    /// Returns true if the message is a vote request that must be ignored because a leader is active
+    /// (thesis §4.2.3).
     #[cold]
-    pub(crate) fn ignores_candidate(&self, from: NodeId, message: &Message<'_, C>) -> bool {
-        (self.rules.ignores_candidate)(&self.view(from, message), self.hears_leader())
+    pub(crate) fn ignores_vote_request(&self, from: NodeId, message: &Message<'_, C>) -> bool {
+        (self.rules.ignores_candidate)(&self.view(from, message), self.has_active_leader())
     }
 }

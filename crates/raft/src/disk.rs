@@ -1,4 +1,4 @@
-//! What the node knows about its own disk: what it has written, and which part of that is durable.
+//! Tracks what the node has written to its disk, and how much of it is durable.
 //!
 //! A leader replicates entries while its disk still writes them (thesis §10.2.1), so the log in memory may be ahead of
 //! the durable log.
@@ -7,50 +7,49 @@ use crate::types::{HardState, Index};
 
 /// The state of the node's disk, as far as the node knows it.
 #[derive(Clone, Debug, Hash)]
-pub(crate) struct Disk {
+pub(crate) struct DiskState {
     /// The hard state that was written last.
     pub(crate) hard_state: HardState,
     /// The last durable index: all entries up to here are durable.
     pub(crate) durable_index: Index,
-    /// The number of asynchronous syncs that are not done yet.
-    awaited: u64,
-    /// The number of pending asynchronous syncs, the oldest ones, whose results must be ignored. A blocking sync or a
-    /// truncation came after them, so other entries may have their indexes now.
-    overtaken: u64,
+    /// The number of asynchronous syncs in progress.
+    pending_syncs: u64,
+    /// How many of the oldest pending syncs are stale and must be ignored. A blocking sync or a
+    /// truncation followed them, so their indexes may refer to different entries.
+    stale_syncs: u64,
 }
 
-impl Disk {
+impl DiskState {
     pub(crate) fn new(hard_state: HardState, durable_index: Index) -> Self {
-        Self { hard_state, durable_index, awaited: 0, overtaken: 0 }
+        Self { hard_state, durable_index, pending_syncs: 0, stale_syncs: 0 }
     }
 
-    /// A blocking sync is done, and the log ends at `last_index`.
-    pub(crate) fn synced(&mut self, last_index: Index) {
+    /// Records that a blocking sync has made the log durable up to `last_index`.
+    pub(crate) fn record_sync(&mut self, last_index: Index) {
         self.durable_index = last_index;
-        self.overtaken = self.awaited;
+        self.stale_syncs = self.pending_syncs;
     }
 
-    /// An asynchronous sync has started.
-    pub(crate) fn awaits(&mut self) {
-        self.awaited += 1;
+    pub(crate) fn start_async_sync(&mut self) {
+        self.pending_syncs += 1;
     }
 
     /// The log was truncated after `last_index`. Nothing after it is durable, and the results of pending syncs are
     /// ignored.
-    pub(crate) fn cut(&mut self, last_index: Index) {
+    pub(crate) fn truncate(&mut self, last_index: Index) {
         self.durable_index = self.durable_index.min(last_index);
-        self.overtaken = self.awaited;
+        self.stale_syncs = self.pending_syncs;
     }
 
-    /// The oldest asynchronous sync is done. Returns true if more entries are durable than before.
-    pub(crate) fn returned(&mut self, up_to: Index) -> bool {
-        self.awaited = self.awaited.saturating_sub(1);
-        if self.overtaken > 0 {
-            self.overtaken -= 1;
+    /// Completes the oldest asynchronous sync. Returns true if the durable index advanced.
+    pub(crate) fn finish_async_sync(&mut self, up_to: Index) -> bool {
+        self.pending_syncs = self.pending_syncs.saturating_sub(1);
+        if self.stale_syncs > 0 {
+            self.stale_syncs -= 1;
             return false;
         }
-        let news = up_to > self.durable_index;
+        let advanced = up_to > self.durable_index;
         self.durable_index = self.durable_index.max(up_to);
-        news
+        advanced
     }
 }

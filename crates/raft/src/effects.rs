@@ -30,11 +30,11 @@ use crate::types::{Entry, HardState, Index, NodeId, Refused, Snapshot};
 /// 6. A node need not sync its own snapshot: the entries that the snapshot covers stay on the disk until it is durable.
 ///    A snapshot from a leader is durable before it is restored or acknowledged.
 ///
-/// If a write or a sync fails, the driver must stop the process. The methods return no error, because a node must not
-/// go on after one: its memory and its disk would differ.
+/// If a write or a sync fails, the driver must stop the process. The methods return no error, because
+/// a node cannot continue after one: its memory and its disk would differ.
 pub trait Effects<C> {
-    /// Write one record. After a crash, the disk holds the whole record or nothing of it. Of several records that were
-    /// not synced, the disk holds the first ones up to some point.
+    /// Write one record atomically: after a crash, the disk holds all of it or none of it. Of several
+    /// unsynced records, only a prefix may survive.
     ///
     /// The record need not be durable yet. The node lets other nodes depend on it only after a `sync` or a
     /// `sync_async`.
@@ -47,7 +47,7 @@ pub trait Effects<C> {
     /// reported through [`Node::durable`](crate::node::Node::durable).
     fn sync(&mut self);
 
-    /// Start to make all records written so far durable, and go on at once.
+    /// Start syncing all records written so far, without blocking.
     ///
     /// When it is done, call [`Node::durable`](crate::node::Node::durable) with the same `up_to`, once for each call of
     /// this method and in the same order. Until then, the leader does not count its own copy of the entries up to
@@ -75,8 +75,8 @@ pub trait Effects<C> {
     /// disk must not store a state that is ahead of the log on the node's disk.
     fn apply(&mut self, first: Index, entries: &[Entry<C>]);
 
-    /// Take a snapshot of the state machine as it is now, after all entries that the node has passed to it, and return
-    /// a name for it. The next effect is a `write` of a [`Snapshot`] with this name.
+    /// Take a snapshot of the state machine, covering all entries applied so far, and return an
+    /// identifier for its data. The next effect is a `write` of a [`Snapshot`] with this identifier.
     fn snapshot(&mut self) -> u64;
 
     /// Replace the state of the state machine by the state of a snapshot, which this node or another one has taken
@@ -84,64 +84,65 @@ pub trait Effects<C> {
     /// holds a snapshot. It also comes after the `sync` of a snapshot that a leader has sent.
     fn restore(&mut self, snapshot: &Snapshot);
 
-    /// In how many pieces this snapshot is sent (figure 13), because its state is too large for one message. The answer for
-    /// a snapshot must always be the same.
+    /// The number of chunks in which this snapshot is sent (figure 13). It must always be the same for
+    /// a given snapshot.
     fn pieces(&self, snapshot: &Snapshot) -> u32 {
         _ = snapshot;
         1
     }
 
-    /// Keep the part of the state that came with this piece. Piece 0 begins a new state, and each later one continues it.
-    /// The parts need not be durable until a `sync` follows the [`write`](Self::write) of the complete snapshot, which has
-    /// the name that came with piece 0.
-    fn keep_piece(&mut self, snapshot: &Snapshot, piece: u32) {
-        _ = (snapshot, piece);
+    /// Store a received snapshot chunk. Chunk 0 starts a new snapshot, and later chunks append to it.
+    /// They need not be durable until the `sync` after the [`write`](Self::write) of the complete
+    /// snapshot, which has the identifier that came with chunk 0.
+    fn keep_piece(&mut self, snapshot: &Snapshot, chunk_index: u32) {
+        _ = (snapshot, chunk_index);
     }
 
-    /// As [`Effects::keep_piece`], with the number of chunks that the sender has split the snapshot into.
-    fn keep_piece_of(&mut self, snapshot: &Snapshot, piece: u32, pieces: u32) {
-        _ = pieces;
-        self.keep_piece(snapshot, piece);
+    /// Like [`Effects::keep_piece`], but also passes the total number of chunks.
+    fn keep_piece_of(&mut self, snapshot: &Snapshot, chunk_index: u32, chunk_count: u32) {
+        _ = chunk_count;
+        self.keep_piece(snapshot, chunk_index);
     }
 
-    /// Tell the client whose command is at `index` that the command is done (§8). This comes right after the `apply` of
-    /// the same index, and only on the leader that created the entry in its present term.
+    /// Reply to the client whose command at `index` has been applied (§8). This directly follows the
+    /// `apply` of that index, and only on the leader that created the entry in its current term.
     fn reply(&mut self, index: Index, command: &C);
 
-    /// The outcome of [`Node::read`](crate::node::Node::read) for the read with this token. If the node still leads:
-    /// answer the read now, from the state machine, whose last applied entry has this index (thesis §6.4).
+    /// Report the outcome of the [`Node::read`](crate::node::Node::read) with this token. On `Ok`, serve
+    /// the read from the state machine, whose last applied entry has the given index (thesis §6.4).
     fn read(&mut self, token: u64, outcome: Result<Index, Refused>) {
         _ = (token, outcome);
     }
 
-    /// The outcome of [`Node::transfer`](crate::node::Node::transfer). `is_over` is true if this node has
-    /// heard from `to` as the new leader. Otherwise it has given up, and accepts requests again if it still
-    /// leads (thesis §3.10). The target of an abandoned transfer may yet be elected.
-    fn transferred(&mut self, to: NodeId, is_over: bool) {
-        _ = (to, is_over);
+    /// Report the outcome of [`Node::transfer`](crate::node::Node::transfer). It has succeeded if this
+    /// node has heard from `to` as the new leader. Otherwise it was aborted, and the node accepts
+    /// requests again if it is still the leader (thesis §3.10). The target may yet be elected.
+    fn transferred(&mut self, to: NodeId, succeeded: bool) {
+        _ = (to, succeeded);
     }
 
-    /// The configuration that a command stands for (§6); `None` for the command of a client. The node asks this for the
-    /// entries of its log if its cluster can change its members.
+    /// Decode the configuration in a command (§6); `None` for a client command. If membership changes
+    /// are enabled, the node calls this for the entries of its log.
     fn members(&self, command: &C) -> Option<Members> {
         _ = command;
         None
     }
 
-    /// The command that stands for this configuration in the log. The state machine ignores it. `None` if there is none;
-    /// then the members cannot change.
+    /// Encode a configuration as a command, which the state machine ignores. `None` means that the
+    /// driver does not support membership changes.
     fn command(&self, members: &Members) -> Option<C> {
         _ = members;
         None
     }
 
-    /// As [`Effects::snapshot`], for a cluster that can change its members. The driver keeps them with the state.
+    /// Like [`Effects::snapshot`], but also stores the configuration. Used if membership changes are
+    /// enabled.
     fn snapshot_with(&mut self, members: &Members) -> u64 {
         _ = members;
         self.snapshot()
     }
 
-    /// The members that were kept with the state of this snapshot, whichever node has taken it.
+    /// The configuration stored with this snapshot, whichever node took it.
     fn members_of(&self, snapshot: &Snapshot) -> Option<Members> {
         _ = snapshot;
         None
@@ -190,10 +191,10 @@ impl<C> Copy for Suffix<'_, C> {}
 /// The two timers of a node. At most one of them runs at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Timer {
-    /// Runs while the node is not leader. When it runs out, call
+    /// Runs while the node is not the leader. When it fires, call
     /// [`Node::election_timeout`](crate::node::Node::election_timeout).
     Election,
-    /// Runs while the node is leader. When it runs out, call
+    /// Runs while the node is the leader. When it fires, call
     /// [`Node::heartbeat_timeout`](crate::node::Node::heartbeat_timeout).
     Heartbeat,
 }
@@ -209,7 +210,7 @@ pub enum Reason {
     GrantedVote,
     /// The node received a request from the leader of the current term (§5.2).
     HeardLeader,
-    /// The node was leader until now, and has seen a newer term (§5.1).
+    /// The node has stepped down as leader, for example because it saw a newer term (§5.1).
     SteppedDown,
     /// The node is leader and will send its next heartbeats (§5.2).
     Leading,

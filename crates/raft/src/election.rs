@@ -1,4 +1,4 @@
-//! Leader election (§5.2, §5.4.1): starts a term, gives votes, and counts votes.
+//! Leader election (§5.2, §5.4.1): starting elections, granting votes, and counting them.
 //!
 //! This code ensures that a term has at most one leader.
 
@@ -8,10 +8,11 @@ use crate::node::Node;
 use crate::types::{NodeId, Role};
 
 impl<C: Clone> Node<C> {
-    /// §5.2: increases the term, votes for itself, and asks the other nodes. The vote is durable before any message is
-    /// sent. The election timer starts again, because an election may have no winner. `in_transfer`: the leader has told
-    /// this node to stand.
-    pub(crate) fn campaign(&mut self, in_transfer: bool, out: &mut impl Effects<C>) {
+    /// Starts an election (§5.2): increments the term, votes for itself, and requests votes. The vote is
+    /// durable before any message is sent. The election timer restarts in case of a split vote. The
+    /// flag marks an election that the leader requested with TimeoutNow.
+    pub(crate) fn campaign(&mut self, is_transfer: bool, out: &mut impl Effects<C>) {
+        // If this node was transferring its leadership, the target has not taken over.
         self.end_transfer(None, out);
         let state = &mut self.state;
         state.current_term += 1;
@@ -22,24 +23,27 @@ impl<C: Clone> Node<C> {
         state.votes.push(state.id);
         self.persist(None, out);
         out.set_timer(Timer::Election, Reason::Campaigning);
-        self.ask_for_votes(in_transfer, out);
-        self.lead_if_elected(out);
+        self.request_votes(is_transfer, out);
+        // In a single-node cluster, the node's own vote is already a quorum.
+        self.maybe_become_leader(out);
     }
 
-    fn ask_for_votes(&self, in_transfer: bool, out: &mut impl Effects<C>) {
+    fn request_votes(&self, is_transfer: bool, out: &mut impl Effects<C>) {
         let state = &self.state;
         let (last_log_index, last_log_term) = (state.log.last_index(), state.log.last_term());
-        if in_transfer {
+        // Voters ignore a plain RequestVote while a leader is active, so a transfer needs its own
+        // message (thesis §4.2.3).
+        if is_transfer {
             return self.send_to_others(Extension::TransferVote { last_log_index, last_log_term }, out);
         }
         let body = Body::RequestVote { last_log_index, last_log_term };
-        for peer in state.peers() {
+        for peer in state.voting_peers() {
             out.send(peer, Message { term: state.current_term, body });
         }
     }
 
-    /// Figure 2, RequestVote. The answer carries the receiver's term, so that a candidate of an old term learns the
-    /// newer one.
+    /// Handles RequestVote (figure 2). The reply carries the receiver's term, so that a stale candidate
+    /// learns the newer one.
     pub(crate) fn receive_request_vote(
         &mut self,
         from: NodeId,
@@ -51,36 +55,37 @@ impl<C: Clone> Node<C> {
         if granted {
             self.state.voted_for = Some(from);
         }
+        // Persist the vote before replying, or a restart could allow a second vote in this term (§5.2).
         self.persist(None, out);
         let body = Body::RequestVoteReply { granted };
         out.send(from, Message { term: self.state.current_term, body });
-        self.put_off_election(from, message, granted, out);
+        self.maybe_reset_election_timer(from, message, granted, out);
     }
 
     /// §5.2: a candidate becomes leader when a quorum has voted for it.
     pub(crate) fn receive_vote(&mut self, from: NodeId, message: &Message<'_, C>, out: &mut impl Effects<C>) {
         if (self.rules.admit_vote)(&self.view(from, message)) {
             self.state.votes.push(from);
-            self.lead_if_elected(out);
+            self.maybe_become_leader(out);
         }
     }
 
-    fn lead_if_elected(&mut self, out: &mut impl Effects<C>) {
+    fn maybe_become_leader(&mut self, out: &mut impl Effects<C>) {
         if self.is_quorum(&self.state.votes, self.rules.election_quorum) {
-            self.lead(out);
+            self.become_leader(out);
         }
     }
 
-    /// Restarts the election timer if the rules say so for this request. A leader has no election timer.
-    pub(crate) fn put_off_election(
+    /// Resets the election timer if the `resets_timer` rule requires it. A leader has no such timer.
+    pub(crate) fn maybe_reset_election_timer(
         &self,
         from: NodeId,
         message: &Message<'_, C>,
         granted: bool,
         out: &mut impl Effects<C>,
     ) {
-        let resets = (self.rules.resets_timer)(&self.view(from, message), granted);
-        if resets && self.state.role != Role::Leader {
+        let should_reset = (self.rules.resets_timer)(&self.view(from, message), granted);
+        if should_reset && self.state.role != Role::Leader {
             let reason = if granted { Reason::GrantedVote } else { Reason::HeardLeader };
             out.set_timer(Timer::Election, reason);
         }

@@ -1,4 +1,4 @@
-//! What production systems add to the paper's algorithm: settings for [`Node::start_with`](crate::node::Node::start_with).
+//! Optional extensions to basic Raft, enabled through [`Node::start_with`](crate::node::Node::start_with).
 //!
 //! Everything is off by default. Some features depend on time. The node has no clock, so the driver tells it the time
 //! with [`Node::set_clock`](crate::node::Node::set_clock) before it reports an event.
@@ -8,30 +8,32 @@ use alloc::vec::Vec;
 use crate::members::NodeSet;
 use crate::types::{Index, NodeId};
 
-/// What the clock of the process shows. The unit is the driver's choice; it must be the same everywhere.
+/// A reading of the process clock. The driver chooses the unit, which must be the same everywhere.
 pub type Time = u64;
 
-/// The features, with the durations that they need.
+/// The optional features, and the timeouts that they depend on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Features {
-    /// thesis §9.6: before a node starts a new term, it asks whether a majority would vote for it. So a node that was
-    /// cut off does not disrupt the others when it comes back.
+    /// PreVote (thesis §9.6): before starting a new term, a node checks that a majority would vote for
+    /// it. This keeps a partitioned node from disrupting the cluster when it rejoins.
     pub pre_vote: bool,
-    /// thesis §6.2: a leader that hears no majority for the longest election timeout steps down. §4.2.3: a node that has
-    /// heard a leader within the shortest election timeout ignores candidates.
+    /// CheckQuorum: a leader steps down if it has not heard from a majority for the max election timeout
+    /// (thesis §6.2). A node ignores vote requests if it has heard from a leader within the min
+    /// election timeout (thesis §4.2.3).
     pub check_quorum: bool,
-    /// thesis §6.4.1: a leader answers reads without asking the others for as long as no other node can have been
-    /// elected. This is how much faster the fastest clock of the cluster may run than the slowest, in percent. `None`
-    /// switches leases off. Leases need `check_quorum`, because they depend on nodes that ignore candidates.
+    /// Enables lease reads (thesis §6.4.1), which the leader serves locally while no other node can have
+    /// been elected. The value is the max clock drift: how much faster the fastest clock may run than
+    /// the slowest, in percent. `None` disables leases. Requires `check_quorum`, because leases rely
+    /// on followers ignoring vote requests.
     pub lease_drift: Option<u32>,
-    /// thesis §10.2: the largest number of entries that were sent to a follower and not acknowledged. 0 means no limit.
+    /// The max number of unacknowledged entries per follower (thesis §10.2). 0 means no limit.
     pub max_in_flight: u64,
-    /// §6: the cluster can change its members. A node that is not among the voters at its start knows nobody until a leader
-    /// sends it a log. This needs `check_quorum`, because a node that was removed may not know it, and must not disrupt the
-    /// others (thesis §4.2.3).
+    /// Enables membership changes (§6). A node that does not start as a voter knows no peers until a
+    /// leader sends it the log. Requires `check_quorum`, because a removed node may not know of its
+    /// removal and must not disrupt the cluster (thesis §4.2.3).
     pub members: bool,
-    /// thesis §4.1: a change of one voter takes one entry, without a joint configuration.
+    /// Enables single-node changes (thesis §4.1): one voter is added or removed without joint consensus.
     pub single_changes: bool,
     /// A leader resends its log to a follower that has lost entries which it acknowledged in this term.
     /// Otherwise such a follower stays behind until the next election or snapshot.
@@ -40,49 +42,50 @@ pub struct Features {
     /// vote twice in a term or elect a leader that lacks committed entries, and automatic repair hides the
     /// loss from the operator. The safe procedure is to remove the node and add it again as a learner.
     pub recover_wiped: bool,
-    /// The shortest election timeout of the cluster.
+    /// The min election timeout of the cluster.
     pub election_timeout_min: Time,
-    /// The longest election timeout of the cluster. A transfer of leadership that takes longer is given up.
+    /// The max election timeout of the cluster. A leadership transfer that takes longer is aborted.
     pub election_timeout_max: Time,
 }
 
-/// The confirmation from which a leader derives a lease (thesis §6.4.1).
+/// A quorum-confirmed heartbeat round, from which a leader derives its lease (thesis §6.4.1).
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Lease {
-    /// When the leader asked whether it still leads.
+    /// When the leader sent the heartbeat round.
     pub asked_at: Time,
-    /// When the answer of a majority was complete.
+    /// When a majority had acknowledged the round.
     pub confirmed_at: Time,
     /// The shortest election timeout of the cluster.
     pub election_timeout_min: Time,
     /// How much faster the fastest clock of the cluster may run than the slowest, in percent.
     pub drift: u32,
-    /// Whether the leader has tried to hand over in this term.
+    /// Whether the leader has attempted a leadership transfer in this term.
     pub transferred: bool,
 }
 
 /// When a node last heard from others, by its own clock.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Contact {
-    /// When it last heard a leader. A node that has promised to ignore candidates keeps this promise in a newer term.
+pub(crate) struct LastContact {
+    /// When this node last heard from a leader. It survives term changes, because the leader's lease
+    /// relies on this node ignoring vote requests.
     pub(crate) leader: Option<Time>,
-    /// Of a leader: when each voter last sent something in the present term, by slot. The time of the election if it has
-    /// sent nothing yet.
+    /// Leader only: when each voter last replied in the current term, by slot. Initially the time of
+    /// the election.
     pub(crate) voters: Vec<Time>,
 }
 
-impl Contact {
-    /// The node was elected, with the votes of a majority.
-    pub(crate) fn elected(&mut self, voters: usize, now: Time) {
+impl LastContact {
+    /// Marks all voters as just heard from. Called when the node wins an election.
+    pub(crate) fn reset(&mut self, voter_count: usize, now: Time) {
         self.voters.clear();
-        self.voters.resize(voters, now);
+        self.voters.resize(voter_count, now);
     }
 
-    /// A voter has sent something in the present term.
-    pub(crate) fn heard(&mut self, slot: usize, now: Time) {
-        if let Some(heard) = self.voters.get_mut(slot) {
-            *heard = now;
+    /// Records a reply from a voter in the current term.
+    pub(crate) fn record(&mut self, slot: usize, now: Time) {
+        if let Some(last_contact) = self.voters.get_mut(slot) {
+            *last_contact = now;
         }
     }
 }
@@ -91,48 +94,47 @@ impl Contact {
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct Transfer {
     pub(crate) to: NodeId,
-    pub(crate) since: Time,
+    pub(crate) started_at: Time,
 }
 
-/// A round of catching up (thesis §4.2.1), which starts when the leader refuses to promote a learner. Under
-/// load a distant learner is always a little behind; finishing a round in time shows that it keeps up.
+/// A catch-up round (thesis §4.2.1), which starts when the leader refuses to promote a learner. Under
+/// load, a distant learner always lags a little; finishing a round in time shows that it keeps up.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct PromotionRound {
-    pub(crate) since: Time,
-    /// The commit index at that time.
-    pub(crate) goal: Index,
-    /// The learners that reached the goal within an election timeout.
+    pub(crate) started_at: Time,
+    /// The commit index when the round started.
+    pub(crate) target_index: Index,
+    /// The learners that reached the target index within an election timeout.
     pub(crate) finished: NodeSet,
 }
 
-/// The reads of a leader, and its confirmations.
+/// A leader's pending reads, and the heartbeat rounds that confirm its leadership.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct Reads {
-    /// The reads that wait, by the token of the driver, with the round that must confirm them.
-    pub(crate) waiting: Vec<(u64, u64)>,
+pub(crate) struct ReadState {
+    /// The pending reads: the driver's token, and the round that must be confirmed first.
+    pub(crate) pending: Vec<(u64, u64)>,
     /// The latest round. Rounds are counted over all terms of this node.
     pub(crate) round: u64,
     /// When the latest round was sent.
     pub(crate) sent_at: Time,
-    /// The nodes that have confirmed the latest round, this one first. Empty if a majority has.
+    /// The nodes that have acknowledged the latest round, this one first. Empty if no round is open.
     pub(crate) confirmed_by: Vec<NodeId>,
     /// The last round that a majority has confirmed.
-    pub(crate) confirmed: u64,
-    /// The confirmation from which a lease follows, if leases are on.
+    pub(crate) confirmed_round: u64,
+    /// The current lease, if leases are enabled.
     pub(crate) lease: Option<Lease>,
-    /// Whether this leader has tried to hand over in its term.
-    pub(crate) transferred: bool,
+    /// Whether this leader has attempted a leadership transfer in its term.
+    pub(crate) transfer_attempted: bool,
 }
 
-impl Reads {
-    /// A transfer begins. The order to stand for election may arrive at any time in this term.
-    pub(crate) fn transfer_begins(&mut self) {
-        self.transferred = true;
+impl ReadState {
+    /// Invalidates leases for the rest of the term, because the TimeoutNow may arrive at any time.
+    pub(crate) fn on_transfer_start(&mut self) {
+        self.transfer_attempted = true;
         self.lease.iter_mut().for_each(|lease| lease.transferred = true);
     }
 
-    /// Returns true if reads wait.
-    pub(crate) fn wait(&self) -> bool {
-        !self.waiting.is_empty()
+    pub(crate) fn has_pending(&self) -> bool {
+        !self.pending.is_empty()
     }
 }

@@ -10,10 +10,9 @@ use crate::state::State;
 use crate::types::{Entry, Index, NodeId, Role, Snapshot};
 
 impl<C: Clone> Node<C> {
-    /// Figure 2, AppendEntries: rejects requests that are out of date or do not fit the log, adds new entries, applies
-    /// the entries that the leader has committed, and acknowledges the request when the entries are durable. A
-    /// committed entry is durable on a majority, so the follower applies it before its own disk holds it (thesis
-    /// §10.2.1).
+    /// Handles AppendEntries (figure 2): rejects stale or mismatched requests, appends new entries,
+    /// applies committed ones, and acknowledges once the entries are durable. A committed entry is
+    /// durable on a majority, so it may be applied before it is on the local disk (thesis §10.2.1).
     pub(crate) fn receive_append_entries(
         &mut self,
         from: NodeId,
@@ -21,26 +20,29 @@ impl<C: Clone> Node<C> {
         (prev_log_index, entries): (Index, &[Entry<C>]),
         out: &mut impl Effects<C>,
     ) {
-        if !self.follows(from, message, prev_log_index, out) {
+        if !self.accept_leader(from, message, prev_log_index, out) {
             return;
         }
-        let gap = prev_log_index > self.state.log.last_index();
-        if gap || !(self.rules.previous_matches)(&self.view(from, message)) {
+        // Checked separately, so that even a faulty `previous_matches` rule cannot leave a gap in the log.
+        let has_gap = prev_log_index > self.state.log.last_index();
+        if has_gap || !(self.rules.previous_matches)(&self.view(from, message)) {
             return self.reject(from, prev_log_index, out);
         }
-        let changed_from = self.take_entries(from, message, entries);
+        let changed_from = self.splice_entries(from, message, entries);
+        // A configuration takes effect as soon as it is in the log, committed or not (§6).
         if let Some(from) = changed_from.filter(|_| self.features.members) {
-            self.learn_members(from, out);
+            self.load_members_from_log(from, out);
         }
         self.state.commit_index = (self.rules.follower_commit)(&self.view(from, message));
         self.apply_committed(out);
+        // The leader counts the acknowledgement toward a commit, so the entries must be durable first.
         self.persist(changed_from, out);
         let match_index = prev_log_index + entries.len() as Index;
-        self.answer(from, Verdict::Accepted { match_index }, out);
+        self.send_append_reply(from, Verdict::Accepted { match_index }, out);
     }
 
-    /// Figure 13, InstallSnapshot: rejects requests that are out of date. If the follower needs the snapshot, it
-    /// replaces the part of the log that it covers. Acknowledges the request when the snapshot is durable.
+    /// Handles InstallSnapshot (figure 13): rejects stale requests, installs the snapshot if it is
+    /// needed, and acknowledges once it is durable.
     #[inline(never)]
     pub(crate) fn receive_install_snapshot(
         &mut self,
@@ -49,13 +51,13 @@ impl<C: Clone> Node<C> {
         snapshot: Snapshot,
         out: &mut impl Effects<C>,
     ) {
-        if self.follows(from, message, snapshot.last_index, out) {
-            self.take_snapshot_of(from, message, snapshot, out);
+        if self.accept_leader(from, message, snapshot.last_index, out) {
+            self.finish_snapshot(from, message, snapshot, out);
         }
     }
 
-    /// The whole snapshot is there, and it is from the leader that this node follows.
-    pub(crate) fn take_snapshot_of(
+    /// Installs a complete snapshot from the current leader if it is needed, and acknowledges it.
+    pub(crate) fn finish_snapshot(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
@@ -63,34 +65,44 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         if let Some(install) = (self.rules.install)(&self.view(from, message)) {
-            self.install(snapshot, install, out);
+            self.install_snapshot(snapshot, install, out);
         }
         self.persist(None, out);
-        self.answer(from, Verdict::Accepted { match_index: snapshot.last_index }, out);
+        self.send_append_reply(from, Verdict::Accepted { match_index: snapshot.last_index }, out);
     }
 
-    fn install(&mut self, snapshot: Snapshot, Install { keep_tail }: Install, out: &mut impl Effects<C>) {
+    fn install_snapshot(
+        &mut self,
+        snapshot: Snapshot,
+        Install { keep_tail }: Install,
+        out: &mut impl Effects<C>,
+    ) {
         let State { log, commit_index, last_applied, .. } = &mut self.state;
-        log.begin_after(snapshot, keep_tail);
+        log.compact_to(snapshot, keep_tail);
         (*commit_index, *last_applied) = (snapshot.last_index.max(*commit_index), snapshot.last_index);
-        let ends_there = log.last_index() == snapshot.last_index;
-        self.persist_with(Some(snapshot), ends_there.then(|| snapshot.last_index.saturating_add(1)), out);
+        // If no entries remain after the snapshot, any that are still on disk must be truncated too.
+        let ends_at_snapshot = log.last_index() == snapshot.last_index;
+        self.persist_with(
+            Some(snapshot),
+            ends_at_snapshot.then(|| snapshot.last_index.saturating_add(1)),
+            out,
+        );
         out.restore(&snapshot);
         if self.features.members {
             self.restore_members(&snapshot, out);
         }
     }
 
-    /// Returns true if the sender is the leader of the current term, and this node now follows it. Otherwise, a sender
-    /// with an old term gets a rejection; `index` names the rejected request.
-    pub(crate) fn follows(
+    /// Becomes a follower of the sender and returns true if it is the leader of the current term. A
+    /// sender with a stale term gets a rejection, in which `index` identifies the request.
+    pub(crate) fn accept_leader(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
         index: Index,
         out: &mut impl Effects<C>,
     ) -> bool {
-        self.put_off_election(from, message, false, out);
+        self.maybe_reset_election_timer(from, message, false, out);
         if !(self.rules.heed_leader)(&self.view(from, message)) {
             self.reject(from, index, out);
             return false;
@@ -100,12 +112,12 @@ impl<C: Clone> Node<C> {
             return false;
         }
         self.become_follower(self.state.current_term, Some(from), out);
-        self.contact.leader = Some(self.now);
+        self.last_contact.leader = Some(self.now);
         self.end_transfer(Some(from), out);
         true
     }
 
-    fn take_entries(
+    fn splice_entries(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
@@ -118,18 +130,23 @@ impl<C: Clone> Node<C> {
         Some(splice.from)
     }
 
-    /// §5.3: rejects a request and tells the leader where to continue: at the first entry of the conflicting term, or
-    /// after the end of the log. So one round skips a whole term instead of one entry.
+    /// Rejects a request with a conflict hint (§5.3): the first index of the conflicting term, or the
+    /// index after the end of the log. This lets the leader skip a whole term per round trip.
     fn reject(&mut self, from: NodeId, prev_log_index: Index, out: &mut impl Effects<C>) {
+        // The reply carries the current term, which may have just changed.
         self.persist(None, out);
         let log = &self.state.log;
         let conflict_term = log.term_at(prev_log_index);
         let first_of_term = conflict_term.and_then(|term| log.first_index_of(term));
         let conflict_index = first_of_term.unwrap_or(log.last_index() + 1);
-        self.answer(from, Verdict::Rejected { prev_log_index, conflict_term, conflict_index }, out);
+        self.send_append_reply(
+            from,
+            Verdict::Rejected { prev_log_index, conflict_term, conflict_index },
+            out,
+        );
     }
 
-    fn answer(&self, to: NodeId, verdict: Verdict, out: &mut impl Effects<C>) {
+    fn send_append_reply(&self, to: NodeId, verdict: Verdict, out: &mut impl Effects<C>) {
         let body = Body::AppendEntriesReply(verdict);
         out.send(to, Message { term: self.state.current_term, body });
     }

@@ -12,14 +12,14 @@ impl<C: Hash> Hash for Node<C> {
         let Self {
             state,
             disk,
-            contact,
+            last_contact: contact,
             pre_votes,
             transfer,
             promotion,
             reads,
-            pieces,
-            history,
-            all_vote,
+            snapshot_transfers: pieces,
+            config_history: history,
+            has_simple_quorum: all_vote,
             own_slot,
             // Part of the event: a driver sets the clock before every event that depends on it.
             now: _,
@@ -41,8 +41,8 @@ impl<C: Hash> Hash for Node<C> {
 }
 
 impl<C: Hash> Hash for State<C> {
-    /// `votes` counts only for a candidate and `progress` only for a leader: each is reset on entering that
-    /// role. If your rules read them in another role, hash them as well.
+    /// `votes` is hashed only for a candidate and `progress` only for a leader, because each is reset on
+    /// entering that role. If your rules read them in another role, hash them as well.
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let Self {
             id,

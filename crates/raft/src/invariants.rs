@@ -10,7 +10,7 @@
 //!
 //! No invariant depends on `FeatureRules`, which affect only reads, pre-votes and when changes and snapshots end.
 
-use crate::disk::Disk;
+use crate::disk::DiskState;
 use crate::rules::Rules;
 use crate::state::State;
 use crate::types::{HardState, Index, Role};
@@ -58,7 +58,7 @@ impl Invariants {
     }
 
     /// Asserts the invariants at the end of a step.
-    pub(crate) fn check<C>(&mut self, state: &State<C>, disk: &Disk) {
+    pub(crate) fn check<C>(&mut self, state: &State<C>, disk: &DiskState) {
         if self.is_enabled {
             let now = Checkpoint::of(state);
             check_step(self.previous, now);
@@ -71,10 +71,10 @@ impl Invariants {
 /// Compares function addresses. A function may have several, but that can only turn the checks off.
 fn follows_paper<C>(rules: &Rules<C>) -> bool {
     // `service` replaces this rule, which only delays the node's first vote.
-    rules.replaced(&Rules::PAPER).all(|rule| rule == "heard_before")
+    rules.differing_rules(&Rules::PAPER).all(|rule| rule == "heard_before")
 }
 
-fn check_state<C>(state: &State<C>, disk: &Disk) {
+fn check_state<C>(state: &State<C>, disk: &DiskState) {
     let State { commit_index, last_applied, .. } = *state;
     let (snapshot, last_index) = (state.log.snapshot().last_index, state.log.last_index());
     debug_assert!(snapshot <= last_applied, "snapshot index {snapshot} is above last_applied {last_applied}");

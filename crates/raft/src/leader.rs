@@ -1,4 +1,4 @@
-//! The leader (§5.3, §5.4.2): takes requests, replicates its log, and moves the commit index.
+//! The leader (§5.3, §5.4.2): accepts proposals, replicates its log, and advances the commit index.
 //!
 //! This code ensures that an entry counts as committed only if every later leader has it.
 
@@ -10,59 +10,58 @@ use crate::quorum;
 use crate::types::{Entry, Index, Role};
 
 impl<C: Clone> Node<C> {
-    /// §5.2, §8: becomes leader, and knows nothing about the logs of the other nodes. First it appends a no-op: when
-    /// this is committed, so are the entries of earlier leaders. It sends heartbeats at once, so that no other node
-    /// starts an election.
-    pub(crate) fn lead(&mut self, out: &mut impl Effects<C>) {
+    /// Becomes leader and resets the progress of all followers (§5.2).
+    pub(crate) fn become_leader(&mut self, out: &mut impl Effects<C>) {
         self.state.role = Role::Leader;
         self.state.leader = Some(self.state.id);
         self.state.progress.fill(Progress::new(self.state.log.last_index()));
         if self.features.check_quorum {
-            self.contact.elected(self.state.voters.len(), self.now);
+            self.last_contact.reset(self.state.voters.len(), self.now);
         }
-        self.begin_reads();
+        self.reset_reads();
         out.cancel_timer(Timer::Election);
+        // Committing a no-op of this term also commits the entries of earlier terms (§5.4.2, §8).
         self.append(None, out);
-        self.send_now(out);
+        // Assert leadership immediately, so that no other node starts an election.
+        self.broadcast_append(out);
         out.set_timer(Timer::Heartbeat, Reason::Leading);
     }
 
-    /// Sends every node what it lacks, without waiting for the next heartbeat.
-    pub(crate) fn send_now(&mut self, out: &mut impl Effects<C>) {
+    /// Sends every follower its missing entries, without waiting for the next heartbeat.
+    pub(crate) fn broadcast_append(&mut self, out: &mut impl Effects<C>) {
         let window = self.window;
-        self.send_to_all(|progress| Some(window.room(progress)), out);
+        self.send_to_all(|progress| Some(window.capacity(progress)), out);
     }
 
-    /// §5.2: the leader sends a message to every other node. If it streams entries to a node, it repeats those that
-    /// were not acknowledged (§5.1). If it still probes a node, the message has no entries, which costs little if the
-    /// node is down.
-    pub(crate) fn heartbeat(&mut self, out: &mut impl Effects<C>) {
+    /// Sends a heartbeat to every follower (§5.2). In replicate mode, it resends unacknowledged entries
+    /// (§5.1). In probe mode it carries no entries, which is cheap if the follower is down.
+    pub(crate) fn broadcast_heartbeat(&mut self, out: &mut impl Effects<C>) {
         let window = self.window;
-        self.state.progress.iter_mut().for_each(Progress::repeat);
+        self.state.progress.iter_mut().for_each(Progress::rewind);
         self.send_to_all(
-            |progress| Some(if progress.mode == Mode::Probe { 0 } else { window.room(progress) }),
+            |progress| Some(if progress.mode == Mode::Probe { 0 } else { window.capacity(progress) }),
             out,
         );
         out.set_timer(Timer::Heartbeat, Reason::Leading);
     }
 
-    /// §5.3: appends a request to the log, and sends it at once to the nodes for which it is worth a message. Heartbeats are
-    /// only for idle times (§5.2), so if every node was sent something, the heartbeat timer starts again; but not while
-    /// reads wait, because their question is repeated with the heartbeat.
+    /// Appends a command to the log, and sends it to the followers that are ready for a batch (§5.3).
     pub(crate) fn propose(&mut self, command: C, out: &mut impl Effects<C>) -> Index {
         let index = self.append(Some(command), out);
         let window = self.window;
-        let ready = |progress: &Progress| {
-            let room = window.room(progress);
-            progress.is_ready(index, room).then_some(room)
+        let limit_if_ready = |progress: &Progress| {
+            let capacity = window.capacity(progress);
+            progress.is_ready(index, capacity).then_some(capacity)
         };
-        if self.send_to_all(ready, out) && !self.reads.wait() {
+        // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
+        // sent entries. Not while reads are pending: the heartbeat also resends their round.
+        if self.send_to_all(limit_if_ready, out) && !self.reads.has_pending() {
             out.set_timer(Timer::Heartbeat, Reason::Leading);
         }
         index
     }
 
-    /// thesis §10.2.1: starts to write the entry. The leader may send it before the write is durable.
+    /// Appends an entry and starts writing it. It may be sent before it is durable (thesis §10.2.1).
     pub(crate) fn append(&mut self, command: Option<C>, out: &mut impl Effects<C>) -> Index {
         let term = self.state.current_term;
         let index = self.state.log.append(Entry { term, command });
@@ -74,23 +73,23 @@ impl<C: Clone> Node<C> {
         let suffix = Suffix { from, entries: self.state.log.suffix(from) };
         out.write(Record { hard_state: None, snapshot: None, suffix: Some(suffix) });
         out.sync_async(self.state.log.last_index());
-        self.disk.awaits();
+        self.disk.start_async_sync();
     }
 
     /// Calls `limit` for every other node and sends at most as many entries as it returns; `None` sends nothing. Returns
     /// true if every node was sent something.
     fn send_to_all(&mut self, limit: impl Fn(&Progress) -> Option<usize>, out: &mut impl Effects<C>) -> bool {
-        let mut left_out = false;
+        let mut skipped_any = false;
         for slot in 0..self.state.voters.len() {
             if slot == self.own_slot {
                 continue;
             }
             match limit(&self.state.progress[slot]) {
                 Some(limit) => self.send_entries(slot, limit, out),
-                None => left_out = true,
+                None => skipped_any = true,
             }
         }
-        !left_out
+        !skipped_any
     }
 
     /// Sends at most `limit` entries from nextIndex on. Sends the snapshot if the log no longer has the entry before
@@ -106,11 +105,11 @@ impl<C: Clone> Node<C> {
         let body =
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit: state.commit_index };
         out.send(state.voters[slot], Message { term: state.current_term, body });
-        self.state.progress[slot].sent(last_sent);
+        self.state.progress[slot].record_sent(last_sent);
     }
 
-    /// Handles the answer to an AppendEntries or InstallSnapshot.
-    pub(crate) fn receive_verdict(
+    /// Handles the reply to an AppendEntries or InstallSnapshot.
+    pub(crate) fn receive_append_reply(
         &mut self,
         slot: usize,
         message: &Message<'_, C>,
@@ -121,37 +120,44 @@ impl<C: Clone> Node<C> {
             return;
         }
         match verdict {
-            Verdict::Accepted { .. } => self.accepted(slot, message, out),
-            Verdict::Rejected { prev_log_index, .. } => self.rejected(slot, message, prev_log_index, out),
+            Verdict::Accepted { .. } => self.on_append_accepted(slot, message, out),
+            Verdict::Rejected { prev_log_index, .. } => {
+                self.on_append_rejected(slot, message, prev_log_index, out)
+            }
         }
     }
 
-    /// Figure 2: after a success, updates nextIndex and matchIndex, commits what a quorum holds now, and sends the next
-    /// batch if the follower needs more. An index after the end of the leader's log is ignored, because no correct
-    /// follower can acknowledge it.
-    fn accepted(&mut self, slot: usize, message: &Message<'_, C>, out: &mut impl Effects<C>) {
+    /// Handles a successful reply (figure 2): updates nextIndex and matchIndex, advances the commit
+    /// index, and sends the next batch if the follower needs more.
+    fn on_append_accepted(&mut self, slot: usize, message: &Message<'_, C>, out: &mut impl Effects<C>) {
         let match_index = (self.rules.acknowledged)(&self.view(self.state.voters[slot], message));
         let last_index = self.state.log.last_index();
+        // No correct follower can acknowledge an index beyond the end of the leader's log.
         if match_index > last_index {
             return;
         }
         if self.state.progress[slot].accept(match_index) {
             self.advance_commit(out);
-            let patience = self.feature_rules.snapshot_patience;
-            self.pieces.advanced(self.state.voters[slot], match_index, self.state.last_applied, patience);
+            let timeout = self.feature_rules.snapshot_patience;
+            self.snapshot_transfers.record_progress(
+                self.state.voters[slot],
+                match_index,
+                self.state.last_applied,
+                timeout,
+            );
         }
-        let room = self.window.room(&self.state.progress[slot]);
-        if self.state.progress[slot].is_ready(last_index, room) {
-            self.send_entries(slot, room, out);
+        let capacity = self.window.capacity(&self.state.progress[slot]);
+        if self.state.progress[slot].is_ready(last_index, capacity) {
+            self.send_entries(slot, capacity, out);
         }
+        // The transfer target may have just caught up (thesis §3.10).
         if self.transfer.is_some_and(|transfer| transfer.to == self.state.voters[slot]) {
-            self.hand_over(out);
+            self.maybe_send_timeout_now(out);
         }
     }
 
-    /// Figure 2: after a rejection, lowers nextIndex and tries again. If the rejection does not lower it, which a
-    /// correct follower cannot cause, the leader waits for the next heartbeat.
-    fn rejected(
+    /// Handles a rejection (figure 2): lowers nextIndex and retries.
+    fn on_append_rejected(
         &mut self,
         slot: usize,
         message: &Message<'_, C>,
@@ -159,45 +165,53 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         if self.features.recover_wiped {
-            self.check_match(slot, prev_log_index, out);
+            self.maybe_send_match_check(slot, prev_log_index, out);
         }
-        if !self.state.progress[slot].heeds_rejection(prev_log_index) {
+        // Replies can be delayed or duplicated, and a stale rejection must not undo later progress.
+        if !self.state.progress[slot].is_current_rejection(prev_log_index) {
             return;
         }
         let back_up = (self.rules.back_up)(&self.view(self.state.voters[slot], message));
-        if let Some(last) = back_up.cut_log_to.filter(|last| *last < self.state.log.last_index()) {
-            self.cut_log(last, out);
+        if let Some(last_index) =
+            back_up.cut_log_to.filter(|last_index| *last_index < self.state.log.last_index())
+        {
+            self.truncate_log(last_index, out);
         }
+        // A correct follower's rejection always lowers nextIndex. Otherwise wait for the next heartbeat,
+        // because an immediate retry would be rejected again.
         if self.state.progress[slot].back_up(back_up.next_index) {
-            self.send_entries(slot, self.window.room(&self.state.progress[slot]), out);
+            self.send_entries(slot, self.window.capacity(&self.state.progress[slot]), out);
         }
     }
 
     /// Truncates the leader's log if a replaced rule says so. The paper's rules never do (§5.3, Leader Append-Only).
     /// The entries that a snapshot covers stay.
-    fn cut_log(&mut self, last: Index, out: &mut impl Effects<C>) {
-        let last = last.max(self.state.log.snapshot().last_index);
-        self.state.log.truncate(last);
-        self.disk.cut(last);
-        self.write_from(last + 1, out);
+    fn truncate_log(&mut self, last_index: Index, out: &mut impl Effects<C>) {
+        let last_index = last_index.max(self.state.log.snapshot().last_index);
+        self.state.log.truncate(last_index);
+        self.disk.truncate(last_index);
+        self.write_from(last_index + 1, out);
     }
 
-    /// §5.3, §5.4.2: finds the highest index that a quorum holds durably. If the rules let the leader count it, this
-    /// index and all before it are committed.
+    /// Commits up to the highest index that is durable on a quorum, if the rules allow it (§5.3, §5.4.2).
     pub(crate) fn advance_commit(&mut self, out: &mut impl Effects<C>) {
+        // The leader writes in parallel with replication, so it counts only its durable entries
+        // (thesis §10.2.1).
         let own_match_index = (self.rules.own_match_index)(&self.state, self.disk.durable_index);
         self.state.progress[self.own_slot].match_index = own_match_index;
-        let held = self.state.progress.iter().map(|progress| progress.match_index);
-        let index = if self.all_vote {
+        let match_indexes = self.state.progress.iter().map(|progress| progress.match_index);
+        let index = if self.has_simple_quorum {
             let quorum = (self.rules.commit_quorum)(self.state.voters.len());
-            quorum::highest_held(held, quorum, self.state.commit_index)
+            quorum::quorum_index(match_indexes, quorum, self.state.commit_index)
         } else {
-            self.held_by_quorums()
+            self.joint_quorum_index()
         };
+        // Only entries of the current term may be committed by counting replicas (§5.4.2, figure 8).
         if index > self.state.commit_index && (self.rules.commits_by_counting)(&self.state, index) {
             self.state.commit_index = index;
             self.apply_committed(out);
-            self.answer_reads(out);
+            // Reads may be waiting for the first commit of this term (thesis §6.4).
+            self.serve_reads(out);
         }
     }
 }

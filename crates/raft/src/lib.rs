@@ -27,19 +27,19 @@
 //! | event | method |
 //! |---|---|
 //! | the process starts, with what its disk holds | [`Node::start`] |
-//! | a timer has run out | [`Node::election_timeout`], [`Node::heartbeat_timeout`] |
+//! | a timer fires | [`Node::election_timeout`], [`Node::heartbeat_timeout`] |
 //! | a message has arrived | [`Node::receive`] |
 //! | a client sends a request | [`Node::request`] |
 //! | an earlier write is durable now | [`Node::durable`] |
 //!
-//! Production systems add more to Raft. [`Features`] switches it on, and these events belong to it:
+//! [`Features`] enables the extensions that production systems add to Raft. They have these events:
 //!
 //! | event | method |
 //! |---|---|
-//! | the clock of the process shows a time | [`Node::set_clock`] |
+//! | the process clock advances | [`Node::set_clock`] |
 //! | a client wants to read without a log entry | [`Node::read`] |
-//! | an administrator names the next leader | [`Node::transfer`] |
-//! | an administrator says who is to belong to the cluster | [`Node::change_members`] |
+//! | an administrator requests a leadership transfer | [`Node::transfer`] |
+//! | an administrator requests a membership change | [`Node::change_members`] |
 //!
 //! # Where each part of the paper is
 //!
@@ -62,7 +62,7 @@
 //!   and goes back with `rules::back_up`, which can skip a whole term in one round.
 //! - **§5.4.1, election restriction.** `rules::log_up_to_date`.
 //! - **§5.4.2, earlier terms.** `rules::commits_by_counting`, together with
-//!   `quorum::highest_held`.
+//!   `quorum::quorum_index`.
 //! - **§5.5, crashes.** [`Effects`] says what is durable before what, and [`Stored`] is what a restarted node begins
 //!   with.
 //! - **§7, figure 13, log compaction.** When the log holds [`snapshot_every`](types::Config::snapshot_every) applied
@@ -78,13 +78,14 @@
 //! - **thesis §10.2.1, writing in parallel.** A leader sends entries while its disk still writes them.
 //!   `rules::own_match_index` counts only those that are durable.
 //!
-//! - **thesis §9.6, PreVote.** `pre_vote.rs`: before an election, a node asks whether it could win.
-//! - **thesis §6.2 and §4.2.3, CheckQuorum.** `check_quorum.rs`: a leader that hears no majority steps down,
-//!   and nodes that hear a leader ignore candidates.
-//! - **thesis §3.10, transfer.** `transfer.rs`: a leader hands over to a node that an administrator has named.
-//! - **thesis §6.4, reads without a log entry.** `reads.rs`: a majority confirms that the leader still leads. A lease
-//!   (§6.4.1) saves the question for a while.
-//! - **thesis §10.2, flow control.** [`max_in_flight`](features::Features::max_in_flight) limits what is on its way to a node.
+//! - **thesis §9.6, PreVote.** `pre_vote.rs`: before an election, a node checks that it could win.
+//! - **thesis §6.2 and §4.2.3, CheckQuorum.** `check_quorum.rs`: a leader that loses contact with a
+//!   majority steps down, and nodes with an active leader ignore vote requests.
+//! - **thesis §3.10, leadership transfer.** `transfer.rs`: a leader hands over to a chosen voter.
+//! - **thesis §6.4, ReadIndex.** `reads.rs`: a majority confirms leadership before a read is served.
+//!   A lease (§6.4.1) avoids this round trip for a limited time.
+//! - **thesis §10.2, flow control.** [`max_in_flight`](features::Features::max_in_flight) limits the
+//!   unacknowledged entries per follower.
 //!
 //! # Deviations
 //!
@@ -95,9 +96,9 @@
 //!   leader sends one request at a time while it does not know where the logs agree. After that it streams entries.
 //!   While entries are in flight, it sends more only if they are worth a message (thesis §10.2.2). Heartbeats repeat
 //!   entries that were not acknowledged.
-//! - *A message with a snapshot holds only the name of the state.* The driver keeps the state itself, and says in how many
-//!   pieces it is sent. The answer to the last piece is that of AppendEntries: the follower holds the leader's log up to the
-//!   last index of the snapshot.
+//! - *A snapshot message holds only an identifier.* The driver stores the data and splits it into
+//!   chunks. The last chunk is acknowledged like an AppendEntries: the follower's log matches the
+//!   leader's up to the last index of the snapshot.
 //! - *A node does not sync its own snapshot.* The snapshot and the removal of the entries that it covers are one
 //!   record, so the entries stay on the disk until the snapshot is durable.
 //! - *A node may apply an entry before its own disk holds it.* A committed entry is durable on a majority. So a leader
@@ -107,12 +108,12 @@
 //!   entries or the next heartbeat. An extra round would tell them sooner, but no client waits for followers.
 //! - *A leader ignores an AppendEntries of its own term.* With the paper's rules there is no such message. With a
 //!   replaced rule there may be two leaders in a term; neither may make the other overwrite its log.
-//! - *Reads have heartbeats of their own.* An answer to an AppendEntries does not say which question it belongs to. So a
-//!   leader asks in a separate message, with a number, and only when reads wait.
-//! - *A transfer ends the leases of its term.* The order to stand for election may arrive late, after the leader has given
-//!   the transfer up, and the candidate that it names is not ignored.
-//! - *No change before the leader's first commit, not even a joint one.* Only a change of one voter needs this, which the thesis
-//!   does not say; its author added it in 2015.
+//! - *Reads use separate heartbeats.* An AppendEntries reply does not identify when its request was
+//!   sent. So the leader confirms its leadership with numbered heartbeats, sent when reads need them.
+//! - *A transfer disables leases for the rest of the term.* The TimeoutNow may arrive after the leader
+//!   has aborted the transfer, and voters do not ignore the target's vote requests.
+//! - *No membership change before the leader's first commit, not even a joint one.* Only single-node
+//!   changes need this. It is not in the thesis; its author added it in 2015.
 //! - *A transfer and a membership change exclude each other.* TimeoutNow waits until the leader has left a
 //!   joint configuration. A new change waits for the transfer, unless it removes or demotes the target.
 //! - *A leader can repair a follower that lost its log.* This is outside Raft's fault model and off by
@@ -206,6 +207,7 @@ struct Readme;
 
 mod catch_up;
 mod check_quorum;
+mod compat;
 mod disk;
 pub mod effects;
 mod election;
@@ -238,15 +240,18 @@ pub use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 pub use crate::features::{Features, Time};
 pub use crate::log::Log;
 #[doc(hidden)]
-pub use crate::members::Placed;
+pub use crate::members::IndexedMembers;
 pub use crate::members::{Members, NodeSet};
 pub use crate::message::{Body, Extension, Message, Verdict};
 pub use crate::node::{Node, Refused};
 #[doc(hidden)]
-pub use crate::progress::Partial;
+pub use crate::progress::PartialSnapshot;
 pub use crate::progress::{Mode, Progress};
-pub use crate::reconfigure::Unchanged;
+pub use crate::reconfigure::MembershipError;
 #[doc(hidden)]
 pub use crate::rules::{BackUp, FeatureRules, Install, Rules, Splice, View};
 pub use crate::state::State;
 pub use crate::types::{Config, Entry, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
+
+#[doc(hidden)]
+pub use crate::compat::root::*;

@@ -1,6 +1,6 @@
 //! The replicated log (§5.3): entries by index. The first index is 1, or the one after the snapshot (§7).
 //!
-//! It answers questions about entries and changes when it is told to. A rule decides whether a change is allowed.
+//! This is only the data structure. The rules decide whether a change is allowed.
 
 use alloc::vec::Vec;
 
@@ -44,8 +44,8 @@ impl<C> Log<C> {
     #[must_use]
     pub fn get(&self, index: Index) -> Option<&Entry<C>> {
         // An index before the first entry wraps around to a position that no vector has.
-        let place = index.wrapping_sub(self.snapshot.last_index).wrapping_sub(1);
-        self.entries.get(usize::try_from(place).ok()?)
+        let position = index.wrapping_sub(self.snapshot.last_index).wrapping_sub(1);
+        self.entries.get(usize::try_from(position).ok()?)
     }
 
     /// The term of the entry at `index`, if it is known. The snapshot keeps the term of its last entry, but not those
@@ -62,7 +62,7 @@ impl<C> Log<C> {
     /// Returns true if a leader's entry with this index and term is in this log. Entries that a snapshot covers are
     /// committed, so every later leader has the same ones (§5.4, §7).
     #[must_use]
-    pub fn holds(&self, index: Index, term: Term) -> bool {
+    pub fn matches_term(&self, index: Index, term: Term) -> bool {
         index < self.snapshot.last_index || self.term_at(index) == Some(term)
     }
 
@@ -79,20 +79,20 @@ impl<C> Log<C> {
         &suffix[..limit.min(suffix.len())]
     }
 
-    /// The first index after the snapshot with `term`; `None` if there is none. Terms never fall along a log, so this
-    /// is a binary search.
+    /// The first index after the snapshot with `term`; `None` if there is none. Terms never decrease along
+    /// a log, so this is a binary search.
     #[must_use]
     pub fn first_index_of(&self, term: Term) -> Option<Index> {
-        let before = self.entries.partition_point(|entry| entry.term < term) as Index;
-        let first = self.snapshot.last_index + before + 1;
+        let earlier_count = self.entries.partition_point(|entry| entry.term < term) as Index;
+        let first = self.snapshot.last_index + earlier_count + 1;
         (self.term_at(first) == Some(term)).then_some(first)
     }
 
     /// The last index with `term`, including the last entry of the snapshot; `None` if there is none.
     #[must_use]
     pub fn last_index_of(&self, term: Term) -> Option<Index> {
-        let up_to = self.entries.partition_point(|entry| entry.term <= term) as Index;
-        let last = self.snapshot.last_index + up_to;
+        let count = self.entries.partition_point(|entry| entry.term <= term) as Index;
+        let last = self.snapshot.last_index + count;
         (last > 0 && self.term_at(last) == Some(term)).then_some(last)
     }
 
@@ -104,7 +104,7 @@ impl<C> Log<C> {
         self.changed_from
     }
 
-    /// Marks the present log as seen: [`changed_from`](Self::changed_from) counts from here.
+    /// Resets change tracking: [`changed_from`](Self::changed_from) reports only later changes.
     #[doc(hidden)]
     pub fn mark_seen(&mut self) {
         self.changed_from = None;
@@ -154,7 +154,7 @@ impl<C> Log<C> {
 
     /// Replaces all entries up to the last index of `snapshot` by the snapshot. Later entries stay if `keep_tail` is
     /// true. If the log had another entry at the last index of the snapshot, the later entries count as changed.
-    pub fn begin_after(&mut self, snapshot: Snapshot, keep_tail: bool) {
+    pub fn compact_to(&mut self, snapshot: Snapshot, keep_tail: bool) {
         let covered = snapshot.last_index.checked_sub(self.snapshot.last_index);
         match covered.and_then(|covered| usize::try_from(covered).ok()) {
             Some(covered) if keep_tail && covered <= self.entries.len() => {
@@ -169,12 +169,13 @@ impl<C> Log<C> {
             }
         }
         self.snapshot = snapshot;
+        // Compacted entries cannot be read, so changes are only reported after the snapshot.
         self.changed_from = self.changed_from.map(|from| from.max(snapshot.last_index.saturating_add(1)));
     }
 
     fn position(&self, index: Index) -> usize {
-        let place = index.saturating_sub(self.snapshot.last_index).saturating_sub(1);
-        usize::try_from(place).unwrap_or(usize::MAX).min(self.entries.len())
+        let position = index.saturating_sub(self.snapshot.last_index).saturating_sub(1);
+        usize::try_from(position).unwrap_or(usize::MAX).min(self.entries.len())
     }
 
     fn mark_changed(&mut self, index: Index) {

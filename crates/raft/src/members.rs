@@ -1,12 +1,15 @@
 //! The members of the cluster (§6), and which configuration a node has to use.
 //!
-//! A configuration is an entry of the log. A node uses the latest one in its log, whether it is committed or not, and goes
-//! back to the one before if the entry is removed.
+//! A configuration is a log entry. A node uses the latest one in its log, committed or not, and
+//! reverts to the previous one if that entry is truncated.
 
 use alloc::vec::Vec;
 use core::fmt;
 
 use crate::types::{Index, NodeId};
+
+#[doc(hidden)]
+pub use crate::compat::members::*;
 
 /// The nodes in one word of a [`NodeSet`].
 const WORD_BITS: u8 = u64::BITS as u8;
@@ -38,10 +41,11 @@ impl NodeSet {
     /// The nodes, in order.
     pub fn iter(mut self) -> impl Iterator<Item = NodeId> {
         core::iter::from_fn(move || {
-            let place = self.0.iter().position(|word| *word != 0)?;
-            let bit = self.0[place].trailing_zeros() as usize;
-            self.0[place] &= self.0[place] - 1;
-            u8::try_from(usize::from(WORD_BITS) * place + bit).ok().map(NodeId)
+            let word_index = self.0.iter().position(|word| *word != 0)?;
+            let bit = self.0[word_index].trailing_zeros() as usize;
+            // Clear the lowest set bit, which is the node being returned.
+            self.0[word_index] &= self.0[word_index] - 1;
+            u8::try_from(usize::from(WORD_BITS) * word_index + bit).ok().map(NodeId)
         })
     }
 
@@ -69,7 +73,7 @@ impl fmt::Debug for NodeSet {
     }
 }
 
-/// A configuration: who belongs to the cluster, and who votes.
+/// A cluster configuration: the voters and the learners.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Members {
@@ -88,63 +92,63 @@ impl Members {
         Self { voters: voters.iter().copied().collect(), ..Self::default() }
     }
 
-    /// Returns true if both the old and the new voters decide.
+    /// Returns true for a joint configuration, which needs a majority of both the old and the new voters.
     #[must_use]
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// Returns true if the node votes.
+    /// Returns true if the node is a voter in the new or the outgoing configuration.
     #[must_use]
-    pub fn votes(&self, node: NodeId) -> bool {
+    pub fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains(node) || self.outgoing.contains(node)
     }
 
     /// All nodes that receive the log.
     #[must_use]
-    pub fn everybody(&self) -> NodeSet {
+    pub fn all_nodes(&self) -> NodeSet {
         self.voters.union(self.outgoing).union(self.learners)
     }
 }
 
-/// A configuration, and where it is in the log.
+/// A configuration with its log index.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Placed {
-    /// The index of its entry, or of the snapshot that holds it. 0 for the configuration that the cluster began with.
+pub struct IndexedMembers {
+    /// The index of its entry, or of the snapshot that holds it. 0 for the initial configuration.
     pub index: Index,
     /// The configuration.
     pub members: Members,
 }
 
-/// The configurations that a node may have to use: the one that its snapshot or its start has given, and all in its log.
+/// The configurations that a node may need: the initial or snapshotted one, then all in its log.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct History(Vec<Placed>);
+pub(crate) struct ConfigHistory(Vec<IndexedMembers>);
 
-impl History {
-    /// Begins with a configuration that cannot be taken back. The later ones stay.
-    pub(crate) fn begin_with(&mut self, first: Placed) {
-        self.0.retain(|placed| placed.index > first.index);
-        self.0.insert(0, first);
+impl ConfigHistory {
+    /// Sets the base configuration, which cannot be rolled back. Later configurations are kept.
+    pub(crate) fn set_base(&mut self, base: IndexedMembers) {
+        self.0.retain(|config| config.index > base.index);
+        self.0.insert(0, base);
     }
 
-    pub(crate) fn push(&mut self, placed: Placed) {
-        self.0.push(placed);
+    pub(crate) fn push(&mut self, config: IndexedMembers) {
+        self.0.push(config);
     }
 
-    /// The entries from this index on are gone.
+    /// Removes the configurations at or after this index.
     pub(crate) fn truncate(&mut self, from: Index) {
-        self.0.retain(|placed| placed.index < from);
+        self.0.retain(|config| config.index < from);
     }
 
-    /// The configuration that was in force at an index, and all later ones.
-    pub(crate) fn since(&self, index: Index) -> &[Placed] {
-        let later = self.0.iter().take_while(|placed| placed.index <= index).count();
-        &self.0[later.saturating_sub(1)..]
+    /// The configuration in effect at an index, and all later ones.
+    pub(crate) fn since(&self, index: Index) -> &[IndexedMembers] {
+        let end = self.0.iter().take_while(|config| config.index <= index).count();
+        &self.0[end.saturating_sub(1)..]
     }
 
-    /// All configurations.
-    pub(crate) fn all(&self) -> &[Placed] {
+    /// All configurations, in log order.
+    pub(crate) fn all(&self) -> &[IndexedMembers] {
         &self.0
     }
 }

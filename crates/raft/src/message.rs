@@ -26,7 +26,7 @@ pub enum Body<'a, C> {
         /// The term of the candidate's last entry, 0 for an empty log (§5.4.1).
         last_log_term: Term,
     },
-    /// The answer to RequestVote.
+    /// The reply to RequestVote.
     RequestVoteReply {
         /// Whether the receiver gets the sender's vote in the message's term.
         granted: bool,
@@ -42,18 +42,18 @@ pub enum Body<'a, C> {
         /// The leader's commit index.
         leader_commit: Index,
     },
-    /// A leader sends its snapshot, because it no longer has the entries that the receiver needs (§7). One that is too
-    /// large for a message comes as [`Extension::Piece`].
+    /// A leader sends its snapshot, because it has compacted entries that the receiver needs (§7). A
+    /// snapshot that is too large for one message is sent in chunks, as [`Extension::Piece`].
     InstallSnapshot(Snapshot),
-    /// The answer to AppendEntries and to InstallSnapshot.
+    /// The reply to AppendEntries and to InstallSnapshot.
     AppendEntriesReply(Verdict),
-    /// A message of one of the [`Features`](crate::features::Features). Without them there is none.
+    /// A message that belongs to one of the optional [`Features`](crate::features::Features).
     Extension(Extension),
 }
 
 impl<C> Body<'_, C> {
-    /// The term and the index of the candidate's last entry, for the messages that ask for a vote or a pre-vote
-    /// (§5.4.1). The later log is the greater pair.
+    /// The term and index of the candidate's last entry, if this is a vote or pre-vote request. The
+    /// greater pair is the more up-to-date log (§5.4.1).
     #[must_use]
     pub fn candidate_log(&self) -> Option<(Term, Index)> {
         match *self {
@@ -70,8 +70,9 @@ impl<C> Body<'_, C> {
         }
     }
 
-    /// Returns true if the sender must have heard the leader. A candidate may reach it without hearing it.
-    pub(crate) fn answers_leader(&self) -> bool {
+    /// Returns true for replies to a leader, which prove contact in both directions. A vote request
+    /// does not: a candidate may reach the leader without receiving its messages.
+    pub(crate) fn is_reply_to_leader(&self) -> bool {
         matches!(
             self,
             Self::AppendEntriesReply(_)
@@ -84,7 +85,7 @@ impl<C> Body<'_, C> {
     }
 
     pub(crate) fn is_reply(&self) -> bool {
-        self.answers_leader()
+        self.is_reply_to_leader()
             || matches!(self, Self::RequestVoteReply { .. } | Self::Extension(Extension::PreVoteReply { .. }))
     }
 }
@@ -101,47 +102,47 @@ pub enum Extension {
         /// The term of the sender's last entry.
         last_log_term: Term,
     },
-    /// The answer to PreVote. It promises nothing.
+    /// The reply to PreVote. It is not binding.
     PreVoteReply {
         /// The term of the PreVote that this answers. The message itself carries the term of its sender.
         asked_in: Term,
         /// Whether the receiver would get the sender's vote.
         granted: bool,
     },
-    /// A leader tells the receiver to stand for election at once (thesis §3.10).
+    /// A leader tells the transfer target to start an election immediately (thesis §3.10).
     TimeoutNow,
-    /// A RequestVote of a candidate that the leader has told to stand. Nodes that hear the leader answer it, too (thesis
-    /// §4.2.3). The answer is a RequestVoteReply.
+    /// A RequestVote from a transfer target. Voters handle it even if they have an active leader
+    /// (thesis §4.2.3). The reply is a RequestVoteReply.
     TransferVote {
         /// The index of the candidate's last entry.
         last_log_index: Index,
         /// The term of the candidate's last entry.
         last_log_term: Term,
     },
-    /// A leader asks whether it still leads, before it answers reads (thesis §6.4).
+    /// A leader confirms its leadership before it serves reads (thesis §6.4).
     Heartbeat {
-        /// Counts these questions within a term. All nodes get the same question.
+        /// The sequence number of the heartbeat round. All nodes receive the same one.
         round: u64,
     },
-    /// The answer to Heartbeat: its sender follows the leader.
+    /// The reply to Heartbeat: the sender acknowledges the leader.
     HeartbeatReply {
         /// The round of the Heartbeat that this answers.
         round: u64,
     },
-    /// A part of a snapshot that is too large for one message (figure 13).
+    /// A snapshot chunk (figure 13), for a snapshot that is too large for one message.
     Piece {
-        /// The whole snapshot. The state itself is the driver's, and so is the part of it that belongs to this piece.
+        /// The metadata of the whole snapshot. The driver carries the chunk's data.
         snapshot: Snapshot,
-        /// The number of this piece, from 0.
+        /// The chunk index, from 0.
         piece: u32,
-        /// The number of pieces.
+        /// The total number of chunks.
         pieces: u32,
     },
-    /// The answer to Piece while the snapshot is not complete. After the last piece comes an AppendEntriesReply.
+    /// The reply to a chunk of an incomplete snapshot. The last chunk gets an AppendEntriesReply.
     PieceReply {
         /// The last index of the snapshot.
         last_index: Index,
-        /// How many pieces of it have arrived.
+        /// The number of chunks received.
         arrived: u32,
     },
     /// A leader asks whether the receiver still has an entry that it has acknowledged. See
@@ -159,7 +160,7 @@ pub enum Extension {
     },
 }
 
-/// A follower's answer to an AppendEntries or an InstallSnapshot.
+/// The result in a follower's reply to AppendEntries or InstallSnapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Verdict {
@@ -171,7 +172,7 @@ pub enum Verdict {
     },
     /// The request was of an old term, or the follower's log does not have the leader's entry at `prev_log_index`.
     Rejected {
-        /// Names the rejected request: its `prev_log_index`, or the last index of its snapshot.
+        /// Identifies the rejected request: its `prev_log_index`, or the last index of its snapshot.
         prev_log_index: Index,
         /// The term of the follower's entry at `prev_log_index`; `None` if it has no entry there.
         conflict_term: Option<Term>,

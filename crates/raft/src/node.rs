@@ -8,16 +8,16 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::slice;
 
-use crate::catch_up::Pieces;
-use crate::disk::Disk;
+use crate::catch_up::SnapshotTransfers;
+use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
-use crate::features::{Contact, Features, PromotionRound, Reads, Time, Transfer};
+use crate::features::{Features, LastContact, PromotionRound, ReadState, Time, Transfer};
 #[cfg(debug_assertions)]
 use crate::invariants::Invariants;
 use crate::log::Log;
-use crate::members::{History, Members};
+use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};
-use crate::progress::{Progress, Window};
+use crate::progress::{Progress, SendWindow};
 use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
 use crate::types::{Config, HardState, Index, NodeId, Role, Snapshot, Stored, Term};
@@ -30,24 +30,24 @@ pub struct Node<C> {
     pub(crate) state: State<C>,
     pub(crate) rules: Rules<C>,
     pub(crate) feature_rules: FeatureRules<C>,
-    pub(crate) disk: Disk,
+    pub(crate) disk: DiskState,
     pub(crate) own_slot: usize,
-    pub(crate) window: Window,
+    pub(crate) window: SendWindow,
     pub(crate) snapshot_every: u64,
     pub(crate) features: Features,
-    /// What the driver has last said of the time.
+    /// The latest clock reading from the driver.
     pub(crate) now: Time,
-    pub(crate) contact: Contact,
-    /// The nodes that would vote for this one in the next term, itself first.
+    pub(crate) last_contact: LastContact,
+    /// The nodes that have granted a pre-vote for the next term, this one first.
     pub(crate) pre_votes: Vec<NodeId>,
     pub(crate) transfer: Option<Transfer>,
     pub(crate) promotion: Option<PromotionRound>,
-    pub(crate) reads: Reads,
-    pub(crate) pieces: Pieces,
-    /// The configurations in the log, if the cluster can change its members.
-    pub(crate) history: History,
-    /// Whether all nodes that this one knows vote, and a majority of them decides.
-    pub(crate) all_vote: bool,
+    pub(crate) reads: ReadState,
+    pub(crate) snapshot_transfers: SnapshotTransfers,
+    /// The configurations in the log, if membership changes are enabled.
+    pub(crate) config_history: ConfigHistory,
+    /// Whether every known node is a voter and the configuration is not joint.
+    pub(crate) has_simple_quorum: bool,
     #[cfg(debug_assertions)]
     pub(crate) invariants: Invariants,
 }
@@ -65,13 +65,13 @@ impl<C: Clone> Node<C> {
         Self::start_with(Features::default(), 0, config, rules, stored, out)
     }
 
-    /// Starts a node as [`Node::start`] does, with features that the paper's basic algorithm does not have. `now` is what
-    /// the clock of the process shows; [`Node::set_clock`] explains it.
+    /// Like [`Node::start`], but with optional features. `now` is the current clock reading; see
+    /// [`Node::set_clock`].
     ///
     /// # Panics
     ///
-    /// As [`Node::start`] does, but a node whose cluster can change its members need not be among the voters. Also if a
-    /// feature lacks the `check_quorum` that it needs.
+    /// Like [`Node::start`], except that the node need not be a voter if membership changes are enabled.
+    /// Also if a feature requires `check_quorum` and that is off.
     pub fn start_with(
         features: Features,
         now: Time,
@@ -80,14 +80,18 @@ impl<C: Clone> Node<C> {
         stored: Stored<C>,
         out: &mut impl Effects<C>,
     ) -> Self {
-        let needs_quorum = features.lease_drift.is_some() || features.members;
-        assert!(features.check_quorum || !needs_quorum, "leases and changes of members need check_quorum");
+        let needs_check_quorum = features.lease_drift.is_some() || features.members;
+        assert!(
+            features.check_quorum || !needs_check_quorum,
+            "leases and changes of members need check_quorum"
+        );
         let Config { id, mut voters, entries_per_append, snapshot_every } = config;
         voters.sort_unstable();
         voters.dedup();
         let members = Members::of(&voters);
         let own_slot = voters.binary_search(&id).unwrap_or_else(|slot| {
             assert!(features.members, "{id} is not among the voters {voters:?}");
+            // A joining node is not a member yet, but it needs a slot of its own.
             voters.insert(slot, id);
             slot
         });
@@ -115,9 +119,10 @@ impl<C: Clone> Node<C> {
             members_since: 0,
         };
         out.set_timer(Timer::Election, Reason::Started);
-        let disk = Disk::new(hard_state, last_index);
-        let contact =
-            Contact { leader: (rules.heard_before)(&features).then_some(now), ..Contact::default() };
+        let disk = DiskState::new(hard_state, last_index);
+        // Before the restart, this node may have confirmed a lease that is still valid (thesis §6.4.1).
+        let last_contact =
+            LastContact { leader: (rules.heard_before)(&features).then_some(now), ..LastContact::default() };
         let mut node = Self {
             #[cfg(debug_assertions)]
             invariants: Invariants::new(&state, &rules),
@@ -126,27 +131,27 @@ impl<C: Clone> Node<C> {
             feature_rules: FeatureRules::THESIS,
             disk,
             own_slot,
-            window: Window { entries_per_append, max_in_flight: features.max_in_flight },
+            window: SendWindow { entries_per_append, max_in_flight: features.max_in_flight },
             snapshot_every,
             features,
             now,
-            contact,
+            last_contact,
             pre_votes: Vec::new(),
             transfer: None,
             promotion: None,
-            reads: Reads::default(),
-            pieces: Pieces::default(),
-            history: History::default(),
-            all_vote: true,
+            reads: ReadState::default(),
+            snapshot_transfers: SnapshotTransfers::default(),
+            config_history: ConfigHistory::default(),
+            has_simple_quorum: true,
         };
         if features.members {
-            node.begin_with(members, &snapshot, out);
+            node.init_members(members, &snapshot, out);
         }
         node
     }
 
-    /// Says what the clock of the process shows. It must never go back. Call this before each other event if one of the
-    /// [`Features`] is on, or if the node is asked for reads or a transfer.
+    /// Sets the current time, which must never decrease. Call this before every event if any of the
+    /// [`Features`] is enabled, or if the node serves reads or transfers leadership.
     #[inline]
     pub fn set_clock(&mut self, now: Time) {
         self.now = now;
@@ -160,40 +165,43 @@ impl<C: Clone> Node<C> {
         self.rules = rules;
     }
 
-    /// Replaces the second table of rules. A node starts with [`FeatureRules::THESIS`].
+    /// Replaces the feature rules. A node starts with [`FeatureRules::THESIS`].
     #[doc(hidden)]
     pub fn set_feature_rules(&mut self, rules: FeatureRules<C>) {
         self.feature_rules = rules;
     }
 
-    /// The election timer has run out. A leader has no election timer and ignores this. A node that ignores candidates,
-    /// because it hears a leader, does not stand for election either; its timer has run out too early.
+    /// Handles the election timer. A leader has no election timer and ignores this.
     pub fn election_timeout(&mut self, out: &mut impl Effects<C>) {
+        // A former leader that has not heard from a successor by now reports its transfer as failed.
         if self.state.role != Role::Leader {
             self.end_transfer(None, out);
         }
         match self.state.role {
-            Role::Follower | Role::Candidate if self.features.check_quorum && self.hears_leader() => {
+            // The timer fired early. A node that ignores other candidates because its leader is
+            // active must not start an election itself.
+            Role::Follower | Role::Candidate if self.features.check_quorum && self.has_active_leader() => {
                 out.set_timer(Timer::Election, Reason::HeardLeader);
             }
-            Role::Follower | Role::Candidate if !self.may_stand() => {
+            // Learners and removed nodes do not start elections.
+            Role::Follower | Role::Candidate if !self.may_campaign() => {
                 out.set_timer(Timer::Election, Reason::Started);
             }
-            Role::Follower | Role::Candidate if self.features.pre_vote => self.ask_for_pre_votes(out),
+            Role::Follower | Role::Candidate if self.features.pre_vote => self.start_pre_vote(out),
             Role::Follower | Role::Candidate => self.campaign(false, out),
             Role::Leader => {}
         }
         self.check_invariants();
     }
 
-    /// The heartbeat timer has run out. Only a leader has this timer; other nodes ignore it.
+    /// Handles the heartbeat timer. Only a leader has this timer; other nodes ignore it.
     pub fn heartbeat_timeout(&mut self, out: &mut impl Effects<C>) {
         match self.state.role {
             Role::Leader => {
-                if !self.steps_down_unheard(out) {
-                    self.pieces.heartbeat();
-                    self.heartbeat(out);
-                    self.ask_again(out);
+                if !self.step_down_if_isolated(out) {
+                    self.snapshot_transfers.on_heartbeat();
+                    self.broadcast_heartbeat(out);
+                    self.resend_read_round(out);
                     self.continue_transfer(out);
                 }
             }
@@ -202,24 +210,26 @@ impl<C: Clone> Node<C> {
         self.check_invariants();
     }
 
-    /// A message has arrived. The node ignores messages that are not from another voter, and replies that are out of
-    /// date. It answers requests of an old term, so that the sender learns of the newer term.
+    /// Handles a message. Stale replies are ignored, and so are messages from non-members, except for
+    /// requests if membership changes are enabled. Stale requests get a reply with the newer term.
     pub fn receive(&mut self, from: NodeId, message: Message<'_, C>, out: &mut impl Effects<C>) {
         let slot = self.state.slot(from);
-        if slot.is_none() && !self.hears_strangers(&message.body) {
+        if slot.is_none() && !self.accepts_from_non_member(&message.body) {
             return;
         }
-        if from == self.state.id || self.features.check_quorum && self.ignores_candidate(from, &message) {
+        // Drop a disruptive vote request before its term can be adopted (thesis §4.2.3).
+        if from == self.state.id || self.features.check_quorum && self.ignores_vote_request(from, &message) {
             return;
         }
         if (self.rules.adopt_term)(&self.view(from, &message)) {
             self.become_follower(message.term, None, out);
         }
+        // For CheckQuorum, only replies in this term show that the peer still follows this leader.
         if self.features.check_quorum
             && message.term == self.state.current_term
-            && message.body.answers_leader()
+            && message.body.is_reply_to_leader()
         {
-            slot.into_iter().for_each(|slot| self.contact.heard(slot, self.now));
+            slot.into_iter().for_each(|slot| self.last_contact.record(slot, self.now));
         }
         match (self.state.role, message.body) {
             (_, Body::Extension(extension)) => self.receive_extension(from, &message, extension, out),
@@ -232,22 +242,25 @@ impl<C: Clone> Node<C> {
             }
             (Role::Candidate, Body::RequestVoteReply { .. }) => self.receive_vote(from, &message, out),
             (Role::Leader, Body::AppendEntriesReply(verdict)) => {
-                slot.into_iter().for_each(|slot| self.receive_verdict(slot, &message, verdict, out));
+                slot.into_iter().for_each(|slot| self.receive_append_reply(slot, &message, verdict, out));
             }
+            // Late replies to requests that this node sent in an earlier role.
             (Role::Follower | Role::Leader, Body::RequestVoteReply { .. })
             | (Role::Follower | Role::Candidate, Body::AppendEntriesReply(_)) => {}
         }
+        // A newly adopted term must be durable at the end of the step, even if no reply was sent.
         self.persist(None, out);
         if self.features.members {
-            self.continue_change(out);
+            self.advance_membership_change(out);
         }
-        self.make_room(out);
+        self.maybe_compact(out);
         self.check_invariants();
     }
 
-    /// §6: a node also answers nodes that are not in its configuration. They may be in a later one.
+    /// Requests from outside the node's configuration are handled too, because the sender may be in a
+    /// later one (§6).
     #[cold]
-    fn hears_strangers(&self, body: &Body<'_, C>) -> bool {
+    fn accepts_from_non_member(&self, body: &Body<'_, C>) -> bool {
         self.features.members && !body.is_reply()
     }
 
@@ -267,11 +280,11 @@ impl<C: Clone> Node<C> {
             Extension::TransferVote { .. } => self.receive_request_vote(from, message, out),
             Extension::Heartbeat { round } => self.receive_heartbeat(from, message, round, out),
             Extension::HeartbeatReply { .. } => self.receive_heartbeat_reply(from, message, out),
-            Extension::Piece { snapshot, piece, pieces } => {
-                self.receive_piece(from, message, (snapshot, piece, pieces), out);
+            Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count } => {
+                self.receive_chunk(from, message, (snapshot, chunk_index, chunk_count), out);
             }
             Extension::PieceReply { last_index, arrived } => {
-                self.receive_piece_reply(from, message, (last_index, arrived), out);
+                self.receive_chunk_reply(from, message, (last_index, arrived), out);
             }
             Extension::MatchCheck { match_index, match_term } => {
                 self.receive_match_check(from, message.term, (match_index, match_term), out);
@@ -280,17 +293,18 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// A client asks for `command`. A leader appends it to its log, sends it to the other nodes and returns its index.
-    /// If the entry is committed while this node is still leader of the same term, [`Effects::reply`] follows with this
-    /// index.
+    /// Proposes a client command. A leader appends it to its log, replicates it and returns its index.
+    /// If it is committed while this node is still leader of the same term, [`Effects::reply`] follows
+    /// with this index.
     ///
     /// # Errors
     ///
-    /// [`Refused::NotLeader`] if this node is not the leader. It contains the leader if this node knows it. A leader that
-    /// hands over refuses as well, and names the node that will lead (thesis §3.10).
+    /// [`Refused::NotLeader`] if this node is not the leader, with the leader as a hint if it is known.
+    /// Also during a leadership transfer, with the target as the hint (thesis §3.10).
     pub fn request(&mut self, command: C, out: &mut impl Effects<C>) -> Result<Index, Refused> {
+        // An isolated leader could not commit the entry, so it refuses now (thesis §6.2).
         if self.features.check_quorum && self.state.role == Role::Leader {
-            self.steps_down_unheard(out);
+            self.step_down_if_isolated(out);
         }
         let result = match self.state.role {
             Role::Leader => match self.transfer {
@@ -305,13 +319,14 @@ impl<C: Clone> Node<C> {
 
     /// The oldest pending [`Effects::sync_async`] is done: the entries up to `up_to` are durable.
     pub fn durable(&mut self, up_to: Index, out: &mut impl Effects<C>) {
-        let news = self.disk.returned(up_to);
-        if news && self.state.role == Role::Leader {
+        let advanced = self.disk.finish_async_sync(up_to);
+        // The leader's own copy may complete a quorum (thesis §10.2.1).
+        if advanced && self.state.role == Role::Leader {
             self.advance_commit(out);
             if self.features.members {
-                self.continue_change(out);
+                self.advance_membership_change(out);
             }
-            self.make_room(out);
+            self.maybe_compact(out);
         }
         self.check_invariants();
     }
@@ -325,15 +340,15 @@ impl<C: Clone> Node<C> {
         self.check_invariants();
     }
 
-    /// §5.1: becomes a follower in `term`, or stays one. `leader` is the leader of the term, if it is known. A leader
-    /// stops its heartbeat timer and starts the election timer. For a candidate or a follower, the election timer goes
-    /// on.
+    /// Becomes or remains a follower in `term` (§5.1). `leader` is the leader of that term, if known.
+    /// A leader switches from its heartbeat timer to the election timer. In other roles, the election
+    /// timer keeps running.
     pub(crate) fn become_follower(&mut self, term: Term, leader: Option<NodeId>, out: &mut impl Effects<C>) {
         if self.state.role == Role::Leader {
             out.cancel_timer(Timer::Heartbeat);
             out.set_timer(Timer::Election, Reason::SteppedDown);
-            self.refuse_reads(leader, out);
-            self.pieces.forget_receivers();
+            self.reject_pending_reads(leader, out);
+            self.snapshot_transfers.clear_receivers();
             self.promotion = None;
         }
         self.state.voted_for = (self.rules.remembered_vote)(&self.state, term);
@@ -348,13 +363,13 @@ impl<C: Clone> Node<C> {
     }
 
     pub(crate) fn send_to_others(&self, extension: Extension, out: &mut impl Effects<C>) {
-        for peer in self.state.peers() {
+        for peer in self.state.voting_peers() {
             self.send_extension(peer, extension, out);
         }
     }
 
-    /// Figure 2: persistent state is written before the node answers. Writes all changes of this step so far as one
-    /// record, and blocks until it is durable. Does nothing if there are no changes.
+    /// Writes this step's changes as one record and blocks until it is durable, as figure 2 requires
+    /// before replying. Does nothing if there are no changes.
     #[inline]
     pub(crate) fn persist(&mut self, log_changed_from: Option<Index>, out: &mut impl Effects<C>) {
         self.persist_with(None, log_changed_from, out);
@@ -369,24 +384,25 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         let hard_state = self.state.hard_state();
-        let changed = hard_state != self.disk.hard_state;
-        if !changed && snapshot.is_none() && log_changed_from.is_none() {
+        let hard_state_changed = hard_state != self.disk.hard_state;
+        if !hard_state_changed && snapshot.is_none() && log_changed_from.is_none() {
             return;
         }
         let suffix = log_changed_from.map(|from| Suffix { from, entries: self.state.log.suffix(from) });
-        out.write(Record { hard_state: changed.then_some(hard_state), snapshot, suffix });
+        out.write(Record { hard_state: hard_state_changed.then_some(hard_state), snapshot, suffix });
         out.sync();
         self.disk.hard_state = hard_state;
-        self.disk.synced(self.state.log.last_index());
+        self.disk.record_sync(self.state.log.last_index());
     }
 
-    /// Figure 2, all servers: while commitIndex > lastApplied, apply the next entry. A leader also answers the clients
-    /// of the entries that it created in its present term (§8).
+    /// Applies entries while commitIndex > lastApplied (figure 2). A leader also replies to the clients
+    /// of the entries that it created in its current term (§8).
     pub(crate) fn apply_committed(&mut self, out: &mut impl Effects<C>) {
         let State { last_applied, commit_index, role, current_term, .. } = self.state;
         let (first, count) = (last_applied + 1, commit_index.saturating_sub(last_applied));
         let entries = self.state.log.slice(first, count as usize);
         if role == Role::Leader {
+            // One entry at a time, so that each reply directly follows the apply of its own entry.
             for (index, entry) in (first..).zip(entries) {
                 out.apply(index, slice::from_ref(entry));
                 if let Some(command) = entry.command.as_ref().filter(|_| entry.term == current_term) {
@@ -402,9 +418,9 @@ impl<C: Clone> Node<C> {
     /// §7: takes a snapshot if the log holds enough applied entries. All changes of this step were written before, so
     /// the disk loses only entries that the snapshot covers. A leader waits for followers to catch up.
     #[inline(always)]
-    fn make_room(&mut self, out: &mut impl Effects<C>) {
+    fn maybe_compact(&mut self, out: &mut impl Effects<C>) {
         if self.state.last_applied - self.state.log.snapshot().last_index >= self.snapshot_every
-            && !self.pieces.holds_log()
+            && !self.snapshot_transfers.blocks_compaction()
         {
             self.take_snapshot(out);
         }
@@ -414,13 +430,13 @@ impl<C: Clone> Node<C> {
     fn take_snapshot(&mut self, out: &mut impl Effects<C>) {
         let last_index = (self.rules.snapshot_up_to)(&self.state);
         let Some(last_term) = self.state.log.term_at(last_index) else { return };
-        let state = match self.features.members {
+        let data_id = match self.features.members {
             true => self.snapshot_with_members(last_index, out),
             false => Some(out.snapshot()),
         };
-        let Some(state) = state else { return };
-        let snapshot = Snapshot { last_index, last_term, state };
-        self.state.log.begin_after(snapshot, true);
+        let Some(data_id) = data_id else { return };
+        let snapshot = Snapshot { last_index, last_term, state: data_id };
+        self.state.log.compact_to(snapshot, true);
         // With the paper's rule, neither value changes. If a replaced rule lets the snapshot cover more, all covered
         // entries count as applied.
         (self.state.last_applied, self.state.commit_index) =
@@ -477,7 +493,7 @@ impl<C> Node<C> {
         &self.state.log
     }
 
-    /// Marks the present log as seen; see [`Log::changed_from`].
+    /// Resets the log's change tracking; see [`Log::changed_from`].
     #[doc(hidden)]
     pub fn mark_log_seen(&mut self) {
         self.state.log.mark_seen();
@@ -488,8 +504,8 @@ impl<C> Node<C> {
         self.state.leader
     }
 
-    /// What this leader knows about another voter; `None` if this node is not leader, or if `peer` is not another
-    /// voter.
+    /// The replication progress of a peer; `None` if this node is not the leader, or if `peer` is not
+    /// another member.
     pub fn progress(&self, peer: NodeId) -> Option<&Progress> {
         self.state.progress(peer)
     }
@@ -500,7 +516,7 @@ impl<C> Node<C> {
     }
 
     /// The configuration that this node uses, if the node knows that it is committed and if it is not joint (§6).
-    pub fn settled_members(&self) -> Option<&Members> {
+    pub fn committed_members(&self) -> Option<&Members> {
         (self.feature_rules.change_is_complete)(&self.state).then_some(&self.state.members)
     }
 

@@ -1,5 +1,5 @@
-//! What a leader knows about another node (figure 2: nextIndex and matchIndex), and when it sends entries to it. Also how
-//! far a snapshot has come that is sent in pieces.
+//! A leader's replication progress for each follower (figure 2: nextIndex and matchIndex), flow
+//! control, and the progress of a chunked snapshot.
 //!
 //! While the leader does not know where the two logs agree, it *probes*: it sends one request and waits for the answer.
 //! Once it knows, it streams entries without waiting. The mode also decides which rejections still matter. While it
@@ -8,27 +8,30 @@
 
 use crate::types::{Index, Snapshot};
 
+#[doc(hidden)]
+pub use crate::compat::progress::*;
+
 /// While entries are in flight, a message must carry at least this many entries. If a message cannot hold that many, it
 /// must be full.
-const WORTH: u64 = 4;
+const MIN_BATCH: u64 = 4;
 
-/// While entries are in flight, a message must carry more than 1/`PART` of their number. This limits the number of
-/// messages in flight.
-const PART: u64 = 4;
+/// While entries are in flight, a batch times this ratio must exceed their number. This limits the
+/// number of messages in flight.
+const IN_FLIGHT_RATIO: u64 = 4;
 
-/// How many entries may be sent to a node at once.
+/// The flow control limits for sending entries to a follower.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Window {
+pub(crate) struct SendWindow {
     /// The largest number of entries in one AppendEntries.
     pub(crate) entries_per_append: usize,
     /// thesis §10.2: the largest number of entries in flight. 0 means no limit.
     pub(crate) max_in_flight: u64,
 }
 
-impl Window {
+impl SendWindow {
     /// The largest number of entries that the leader may send to this node now.
     #[inline]
-    pub(crate) fn room(self, progress: &Progress) -> usize {
+    pub(crate) fn capacity(self, progress: &Progress) -> usize {
         if self.max_in_flight == 0 {
             return self.entries_per_append;
         }
@@ -36,36 +39,36 @@ impl Window {
             Mode::Probe => 0,
             Mode::Replicate => progress.prev_log_index().saturating_sub(progress.match_index),
         };
-        let room = self.max_in_flight.saturating_sub(in_flight);
-        self.entries_per_append.min(usize::try_from(room).unwrap_or(usize::MAX))
+        let available = self.max_in_flight.saturating_sub(in_flight);
+        self.entries_per_append.min(usize::try_from(available).unwrap_or(usize::MAX))
     }
 }
 
 /// How a leader sends entries to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mode {
-    /// The leader does not know where the logs agree. It sends one batch after its election and after each rejection,
-    /// and heartbeats without entries that repeat the question.
+    /// The leader does not know where the logs match. It sends one batch after its election and after
+    /// each rejection, and repeats the probe with empty heartbeats.
     Probe,
-    /// The logs agree up to `next_index - 1`, unless a message was lost. The leader sends batch after batch, and
-    /// repeats with a heartbeat what was not acknowledged by then.
+    /// The logs match up to `next_index - 1`, unless a message was lost. The leader pipelines batches,
+    /// and resends unacknowledged entries with each heartbeat.
     Replicate,
 }
 
-/// What a leader knows about another node. It is valid for the leader's term.
+/// A follower's replication progress, as tracked by the leader. Valid for the leader's term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Progress {
     /// The index of the next entry to send. It is always above `match_index`.
     pub next_index: Index,
-    /// The highest index that the node is known to hold durably. It falls only with
+    /// The highest index known to be durable on the follower. It decreases only with
     /// [`recover_wiped`](crate::features::Features::recover_wiped).
     pub match_index: Index,
-    /// How the leader sends; this decides how `next_index` moves.
+    /// The replication mode, which determines how `next_index` advances.
     pub mode: Mode,
 }
 
 impl Progress {
-    /// The assumption of a new leader whose log ends at `last_index`: the other log may be equal, but nothing is known.
+    /// The initial progress for a new leader whose log ends at `last_index`: probe from the end (§5.3).
     #[must_use]
     pub fn new(last_index: Index) -> Self {
         Self { next_index: last_index + 1, match_index: 0, mode: Mode::Probe }
@@ -77,22 +80,22 @@ impl Progress {
         self.next_index.saturating_sub(1)
     }
 
-    /// Records that the logs agree up to `match_index`. Returns true if this index is higher than before. The answer to
-    /// the latest request ends probing. An older answer only raises `match_index`.
+    /// Records that the logs match up to `match_index`, and returns true if that is an advance. The reply
+    /// to the latest request ends probing. An older reply only raises `match_index`.
     pub fn accept(&mut self, match_index: Index) -> bool {
         if match_index >= self.prev_log_index() {
             self.mode = Mode::Replicate;
             self.next_index = match_index + 1;
         }
-        let news = match_index > self.match_index;
+        let advanced = match_index > self.match_index;
         self.match_index = self.match_index.max(match_index);
-        news
+        advanced
     }
 
-    /// Returns true if the rejection of the request with this `prev_log_index` matters. While the leader probes, only
-    /// the rejection of its latest request does. While it streams, a rejection of acknowledged entries is out of date.
+    /// Returns false if the rejection of the request with this `prev_log_index` is stale. In probe mode,
+    /// only the latest request counts. In replicate mode, only unacknowledged entries do.
     #[must_use]
-    pub fn heeds_rejection(&self, prev_log_index: Index) -> bool {
+    pub fn is_current_rejection(&self, prev_log_index: Index) -> bool {
         match self.mode {
             Mode::Probe => prev_log_index == self.prev_log_index(),
             Mode::Replicate => prev_log_index > self.match_index,
@@ -101,45 +104,45 @@ impl Progress {
 
     /// Starts to probe from `next_index`. Returns true if this is lower than before.
     pub fn back_up(&mut self, next_index: Index) -> bool {
-        let lower = next_index < self.next_index;
+        let decreased = next_index < self.next_index;
         *self = Self { next_index, mode: Mode::Probe, ..*self };
-        lower
+        decreased
     }
 
-    /// Returns true if the leader should send entries now (thesis §10.2.2). Its log ends at `last_index`, and a message
-    /// holds at most `batch` entries. If nothing is in flight, entries are sent at once. Otherwise, a few entries wait
-    /// for the next answer and are then sent together with newer ones.
+    /// Returns true if the leader, whose log ends at `last_index`, should send a batch now
+    /// (thesis §10.2.2). If nothing is in flight, entries are sent immediately. Otherwise a small batch
+    /// waits for the next reply, and is then sent together with newer entries.
     #[inline]
     #[must_use]
-    pub fn is_ready(&self, last_index: Index, batch: usize) -> bool {
-        let batch = batch as u64;
-        let entries = (last_index + 1).saturating_sub(self.next_index).min(batch);
+    pub fn is_ready(&self, last_index: Index, max_batch: usize) -> bool {
+        let max_batch = max_batch as u64;
+        let entries = (last_index + 1).saturating_sub(self.next_index).min(max_batch);
         let in_flight = self.prev_log_index().saturating_sub(self.match_index);
-        let follows = entries >= WORTH.min(batch) && PART * entries > in_flight;
-        self.mode == Mode::Replicate && entries > 0 && (in_flight == 0 || follows)
+        let is_worth_sending = entries >= MIN_BATCH.min(max_batch) && IN_FLIGHT_RATIO * entries > in_flight;
+        self.mode == Mode::Replicate && entries > 0 && (in_flight == 0 || is_worth_sending)
     }
 
-    /// Goes back to the first entry that was not acknowledged, because it may be lost (§5.1: servers retry).
-    pub fn repeat(&mut self) {
+    /// Rewinds to the first unacknowledged entry, because it may have been lost (§5.1: servers retry).
+    pub fn rewind(&mut self) {
         if self.mode == Mode::Replicate {
             self.next_index = self.match_index + 1;
         }
     }
 
     /// Records that everything up to `last_sent` was sent. While the leader probes, `next_index` stays.
-    pub fn sent(&mut self, last_sent: Index) {
+    pub fn record_sent(&mut self, last_sent: Index) {
         if self.mode == Mode::Replicate {
             self.next_index = last_sent + 1;
         }
     }
 }
 
-/// A snapshot of which not all pieces have arrived.
+/// A snapshot whose chunks have not all been received.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Partial {
-    /// The snapshot. Its state has the name that came with the first piece.
+pub struct PartialSnapshot {
+    /// The snapshot, with the data identifier that came with the first chunk.
     pub snapshot: Snapshot,
-    /// How many pieces have arrived. They arrive in order.
+    /// The number of chunks received. They are accepted in order.
     pub arrived: u32,
 }

@@ -4,6 +4,9 @@
 
 use crate::types::{Index, NodeId};
 
+#[doc(hidden)]
+pub use crate::compat::quorum::*;
+
 /// The smallest number of nodes that is more than half of the voters (§5.2, §5.3). Without voters, the result has no
 /// meaning.
 #[must_use]
@@ -20,21 +23,25 @@ pub fn has_quorum(votes: &[NodeId], quorum: usize) -> bool {
 
 /// The highest index above `floor` that at least `quorum` nodes hold; `floor` if there is none (§5.3).
 ///
-/// `held` contains the last index that each node holds. An index that no node holds is never returned, even for a
-/// quorum of 0. Each round moves up to the next index that some node holds, as long as enough nodes hold it. Mostly one
-/// round is enough if nothing has changed, and two if something has.
+/// The iterator yields each node's match index. An index that no node holds is never returned, even
+/// for a quorum of 0. Each pass moves up to the next match index, as long as a quorum holds it. This
+/// usually takes one pass if nothing has changed, and two otherwise.
 #[must_use]
-pub fn highest_held(held: impl Iterator<Item = Index> + Clone, quorum: usize, floor: Index) -> Index {
+pub fn quorum_index(
+    match_indexes: impl Iterator<Item = Index> + Clone,
+    quorum: usize,
+    floor: Index,
+) -> Index {
     let mut highest = floor;
     loop {
-        let (mut beyond, mut nearest) = (0, Index::MAX);
-        for index in held.clone().filter(|index| *index > highest) {
-            beyond += 1;
-            nearest = nearest.min(index);
+        let (mut count_above, mut next_lowest) = (0, Index::MAX);
+        for index in match_indexes.clone().filter(|index| *index > highest) {
+            count_above += 1;
+            next_lowest = next_lowest.min(index);
         }
-        if beyond < quorum.max(1) {
+        if count_above < quorum.max(1) {
             return highest;
         }
-        highest = nearest;
+        highest = next_lowest;
     }
 }

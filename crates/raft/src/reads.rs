@@ -1,20 +1,21 @@
 //! Reads without a log entry: ReadIndex (thesis §6.4) and leases (§6.4.1).
 //!
-//! Before a leader answers a read from its state machine, a majority must confirm that it still leads. Reads that arrive
-//! while it waits for this share the next confirmation. A confirmation also begins a lease: for some time after the
-//! question was sent, no other node can be elected. With leases, the leader asks with every heartbeat.
+//! Before a leader serves a read from its state machine, a majority must confirm its leadership in a
+//! heartbeat round. Reads that arrive during a round share the next one. A confirmed round also
+//! starts a lease: for some time after it was sent, no other node can be elected. With leases
+//! enabled, the leader starts a round with every heartbeat.
 
 use core::mem;
 
 use crate::effects::Effects;
-use crate::features::{Lease, Reads};
+use crate::features::{Lease, ReadState};
 use crate::message::{Extension, Message};
 use crate::node::Node;
 use crate::types::{NodeId, Refused, Role};
 
 impl<C: Clone> Node<C> {
-    /// A client asks for a read, which `token` names. [`Effects::read`] follows as soon as the driver may answer it from
-    /// the state machine, or if this node stops leading before that.
+    /// Requests a linearizable read, identified by `token`. [`Effects::read`] follows when the driver may
+    /// serve it from the state machine, or when this node steps down first.
     ///
     /// # Errors
     ///
@@ -24,24 +25,27 @@ impl<C: Clone> Node<C> {
             return Err(Refused::NotLeader { hint: self.state.leader });
         }
         let has_lease = self.reads.lease.is_some_and(|lease| self.now < (self.rules.lease_until)(&lease));
+        // A lease replaces the heartbeat round, but not the first commit of the term (thesis §6.4).
         if has_lease && (self.rules.may_read)(&self.state) {
             out.read(token, Ok(self.state.last_applied));
             return Ok(());
         }
-        self.reads.waiting.push((token, self.reads.round + 1));
+        // An open round was sent before this read arrived, so only the next round can confirm it.
+        self.reads.pending.push((token, self.reads.round + 1));
         if self.reads.confirmed_by.is_empty() {
-            self.ask_for_confirmation(out);
+            self.start_read_round(out);
         }
         Ok(())
     }
 
-    /// Starts a round: asks all nodes whether this one still leads.
-    fn ask_for_confirmation(&mut self, out: &mut impl Effects<C>) {
+    /// Starts a heartbeat round to confirm that this node is still the leader.
+    fn start_read_round(&mut self, out: &mut impl Effects<C>) {
         self.reads.round += 1;
         self.reads.sent_at = self.now;
         self.reads.confirmed_by.push(self.state.id);
         self.send_round(out);
-        self.note_confirmation(out);
+        // In a single-node cluster, the leader alone is a quorum.
+        self.maybe_finish_read_round(out);
     }
 
     /// Sends the current round to every node whose reply would count.
@@ -56,25 +60,27 @@ impl<C: Clone> Node<C> {
     }
 
     fn has_read_quorum(&self) -> bool {
-        self.halves().all(|voters| {
-            let counts =
+        self.voter_sets().all(|voters| {
+            let is_counted =
                 |node: &&NodeId| (self.feature_rules.counts_for_reads)(&self.state.members, voters, **node);
-            self.reads.confirmed_by.iter().filter(counts).count() >= (self.rules.read_quorum)(voters.len())
+            self.reads.confirmed_by.iter().filter(is_counted).count()
+                >= (self.rules.read_quorum)(voters.len())
         })
     }
 
-    /// A heartbeat is due: repeats the question, because a message may be lost. If no reads wait, renews the lease.
-    pub(crate) fn ask_again(&mut self, out: &mut impl Effects<C>) {
-        if self.reads.wait() && !self.reads.confirmed_by.is_empty() {
+    /// On each heartbeat, resends the open round in case it was lost. If no reads are waiting for it,
+    /// renews the lease instead.
+    pub(crate) fn resend_read_round(&mut self, out: &mut impl Effects<C>) {
+        if self.reads.has_pending() && !self.reads.confirmed_by.is_empty() {
             self.reads.sent_at = (self.feature_rules.round_start)(self.reads.sent_at, self.now);
             self.send_round(out);
         } else if self.features.lease_drift.is_some() {
             self.reads.confirmed_by.clear();
-            self.ask_for_confirmation(out);
+            self.start_read_round(out);
         }
     }
 
-    /// Answers a leader that asks whether it still leads. The leader of an old term gets a rejection.
+    /// Acknowledges a leader's heartbeat round. A leader with a stale term gets a rejection.
     pub(crate) fn receive_heartbeat(
         &mut self,
         from: NodeId,
@@ -82,80 +88,81 @@ impl<C: Clone> Node<C> {
         round: u64,
         out: &mut impl Effects<C>,
     ) {
-        if self.follows(from, message, 0, out) {
+        if self.accept_leader(from, message, 0, out) {
             self.persist(None, out);
             self.send_extension(from, Extension::HeartbeatReply { round }, out);
         }
     }
 
-    /// The members have changed: begins an open round again, because others decide now.
-    pub(crate) fn ask_new_members(&mut self, out: &mut impl Effects<C>) {
+    /// Restarts an open round after a membership change, because the quorum has changed.
+    pub(crate) fn restart_read_round(&mut self, out: &mut impl Effects<C>) {
         if !self.reads.confirmed_by.is_empty() {
             self.reads.confirmed_by.clear();
-            self.ask_for_confirmation(out);
+            self.start_read_round(out);
         }
     }
 
-    /// Counts a confirmation.
+    /// Counts a follower's acknowledgement of the open round.
     pub(crate) fn receive_heartbeat_reply(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
         out: &mut impl Effects<C>,
     ) {
-        let Reads { round, confirmed_by, .. } = &self.reads;
-        let is_open = !confirmed_by.is_empty() && !confirmed_by.contains(&from);
-        if is_open && (self.rules.confirms)(&self.view(from, message), *round) {
+        let ReadState { round, confirmed_by, .. } = &self.reads;
+        let is_new_ack = !confirmed_by.is_empty() && !confirmed_by.contains(&from);
+        if is_new_ack && (self.rules.confirms)(&self.view(from, message), *round) {
             self.reads.confirmed_by.push(from);
-            self.note_confirmation(out);
+            self.maybe_finish_read_round(out);
         }
     }
 
     /// Ends the round if a majority has confirmed it.
-    fn note_confirmation(&mut self, out: &mut impl Effects<C>) {
+    fn maybe_finish_read_round(&mut self, out: &mut impl Effects<C>) {
         if !self.has_read_quorum() {
             return;
         }
         self.reads.confirmed_by.clear();
-        self.reads.confirmed = self.reads.round;
+        self.reads.confirmed_round = self.reads.round;
         self.reads.lease = self.features.lease_drift.map(|drift| Lease {
             asked_at: self.reads.sent_at,
             confirmed_at: self.now,
             election_timeout_min: self.features.election_timeout_min,
             drift,
-            transferred: self.reads.transferred,
+            transferred: self.reads.transfer_attempted,
         });
-        self.answer_reads(out);
+        self.serve_reads(out);
     }
 
-    /// Answers the reads that are confirmed, and asks again for the others.
-    pub(crate) fn answer_reads(&mut self, out: &mut impl Effects<C>) {
-        if !self.reads.wait() || !(self.rules.may_read)(&self.state) {
+    /// Serves the confirmed reads, and starts a new round for the rest.
+    pub(crate) fn serve_reads(&mut self, out: &mut impl Effects<C>) {
+        // A new leader's commit index may be stale until it commits an entry of its term (thesis §6.4).
+        if !self.reads.has_pending() || !(self.rules.may_read)(&self.state) {
             return;
         }
-        let (confirmed, index) = (self.reads.confirmed, self.state.last_applied);
-        self.reads.waiting.retain(|&(token, round)| {
-            let is_done = round <= confirmed;
-            if is_done {
+        let (confirmed, index) = (self.reads.confirmed_round, self.state.last_applied);
+        self.reads.pending.retain(|&(token, round)| {
+            let is_confirmed = round <= confirmed;
+            if is_confirmed {
                 out.read(token, Ok(index));
             }
-            !is_done
+            !is_confirmed
         });
-        if self.reads.wait() && self.reads.confirmed_by.is_empty() {
-            self.ask_for_confirmation(out);
+        if self.reads.has_pending() && self.reads.confirmed_by.is_empty() {
+            self.start_read_round(out);
         }
     }
 
-    /// This node was elected: no earlier confirmation counts.
-    pub(crate) fn begin_reads(&mut self) {
+    /// Discards the rounds and the lease of earlier terms. Called when this node is elected.
+    pub(crate) fn reset_reads(&mut self) {
         self.reads.confirmed_by.clear();
-        (self.reads.lease, self.reads.transferred) = (None, false);
+        (self.reads.lease, self.reads.transfer_attempted) = (None, false);
     }
 
-    /// This node no longer leads: refuses the reads that wait.
-    pub(crate) fn refuse_reads(&mut self, hint: Option<NodeId>, out: &mut impl Effects<C>) {
+    /// Fails all pending reads. Called when this node steps down.
+    pub(crate) fn reject_pending_reads(&mut self, hint: Option<NodeId>, out: &mut impl Effects<C>) {
         self.reads.confirmed_by.clear();
-        for (token, _) in mem::take(&mut self.reads.waiting) {
+        for (token, _) in mem::take(&mut self.reads.pending) {
             out.read(token, Err(Refused::NotLeader { hint }));
         }
     }

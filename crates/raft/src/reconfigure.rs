@@ -1,28 +1,28 @@
-//! Changes of the members: by joint consensus (§6), or one voter at a time (thesis §4.1).
+//! Membership changes, by joint consensus (§6) or one voter at a time (thesis §4.1).
 //!
-//! An administrator says who is to belong to the cluster. If only one voter changes and the feature is on, the leader goes
-//! there with one entry. Otherwise it goes through a joint configuration, in which the old and the new voters both decide.
-//! When that is committed, the leader adds the new one by itself. A leader that is no longer a member leads until this is
-//! committed (thesis §4.2.2).
+//! If only one voter changes and single-node changes are enabled, the leader appends the new
+//! configuration directly. Otherwise it appends a joint configuration, which needs majorities of both
+//! the old and the new voters, and appends the new one when that is committed. A leader that removes
+//! itself keeps leading until the removal is committed (thesis §4.2.2).
 
 use alloc::vec::Vec;
 use core::iter;
 
 use crate::effects::Effects;
 use crate::features::{PromotionRound, Time};
-use crate::members::{Members, NodeSet, Placed};
+use crate::members::{IndexedMembers, Members, NodeSet};
 use crate::node::Node;
 use crate::progress::Progress;
 use crate::quorum;
 use crate::types::{Index, NodeId, Role, Snapshot};
 
-/// For how many election timeouts a round of catching up vouches for the learners that finished it.
-const ROUND_VALIDITY: Time = 4;
+/// For how many election timeouts a finished catch-up round qualifies a learner for promotion.
+const ROUND_VALIDITY_TIMEOUTS: Time = 4;
 
-/// Why a node does not change the members.
+/// Why a node rejected a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unchanged {
-    /// Only the leader can.
+pub enum MembershipError {
+    /// Only the leader accepts membership changes.
     NotLeader {
         /// The leader of the current term, if this node knows it.
         hint: Option<NodeId>,
@@ -30,115 +30,126 @@ pub enum Unchanged {
     /// An earlier change is not committed, this leader has not committed an entry of its own yet, or a
     /// leadership transfer is in progress.
     TooEarly,
-    /// This learner lacks committed entries or is silent, and may not vote yet (thesis §4.2.1).
+    /// This learner lacks committed entries or is unresponsive, so it cannot be promoted (thesis §4.2.1).
     Behind(NodeId),
-    /// The cluster would have no voters, a node would both vote and learn, or the driver has no command for this
-    /// configuration.
+    /// The configuration is invalid: it has no voters, a node is both voter and learner, or the driver
+    /// cannot encode it as a command.
     Impossible,
 }
 
 impl<C: Clone> Node<C> {
-    /// An administrator wants these voters and learners. Returns the index of the entry with which the change begins. If
-    /// they are the members already, this is the index of the present configuration. The change is done when
-    /// [`Node::settled_members`] returns them.
+    /// Starts a membership change to these voters and learners, and returns the index of its first entry.
+    /// If they are already the members, returns the index of the current configuration. The change is
+    /// complete when [`Node::committed_members`] returns them.
     ///
     /// # Errors
     ///
-    /// If this node cannot begin the change now; [`Unchanged`] says why.
+    /// If this node cannot begin the change now; [`MembershipError`] says why.
     pub fn change_members(
         &mut self,
         voters: NodeSet,
         learners: NodeSet,
         out: &mut impl Effects<C>,
-    ) -> Result<Index, Unchanged> {
+    ) -> Result<Index, MembershipError> {
         if self.state.role != Role::Leader {
-            return Err(Unchanged::NotLeader { hint: self.state.leader });
+            return Err(MembershipError::NotLeader { hint: self.state.leader });
         }
-        let now = self.state.members;
+        let current = self.state.members;
         if voters.is_empty() || voters.iter().any(|node| learners.contains(node)) {
-            return Err(Unchanged::Impossible);
+            return Err(MembershipError::Impossible);
         }
-        if now.voters == voters && now.learners == learners {
+        if current.voters == voters && current.learners == learners {
             return Ok(self.state.members_since);
         }
         // thesis §3.10: the log must not grow during a transfer. Removing or demoting the target aborts it.
-        let awaits_transfer = self.transfer.is_some_and(|transfer| voters.contains(transfer.to));
-        if awaits_transfer || !(self.rules.may_change)(&self.state) {
-            return Err(Unchanged::TooEarly);
+        let blocked_by_transfer = self.transfer.is_some_and(|transfer| voters.contains(transfer.to));
+        if blocked_by_transfer || !(self.rules.may_change)(&self.state) {
+            return Err(MembershipError::TooEarly);
         }
+        // Promoting a lagging learner could stall commits until it catches up (thesis §4.2.1).
         if let Some(node) =
-            voters.iter().filter(|node| now.learners.contains(*node)).find(|node| self.lags(*node))
+            voters.iter().filter(|node| current.learners.contains(*node)).find(|node| self.is_lagging(*node))
         {
-            if self.round_within(1).is_none() {
-                let (since, goal) = (self.now, self.state.commit_index);
-                self.promotion = Some(PromotionRound { since, goal, finished: NodeSet::default() });
+            // Start a catch-up round, so that a later retry can succeed even under constant load.
+            if self.recent_promotion_round(1).is_none() {
+                let (started_at, target_index) = (self.now, self.state.commit_index);
+                self.promotion =
+                    Some(PromotionRound { started_at, target_index, finished: NodeSet::default() });
             }
-            return Err(Unchanged::Behind(node));
+            return Err(MembershipError::Behind(node));
         }
-        let changes = |node: &NodeId| now.voters.contains(*node) != voters.contains(*node);
-        let changed = now.voters.union(voters).iter().filter(changes).count();
-        let is_direct = changed == 0 || changed == 1 && self.features.single_changes;
-        let outgoing = if is_direct { NodeSet::default() } else { now.voters };
-        let index =
-            self.append_members(Members { voters, outgoing, learners }, out).ok_or(Unchanged::Impossible)?;
-        self.continue_change(out);
+        let is_changed = |node: &NodeId| current.voters.contains(*node) != voters.contains(*node);
+        let changed_count = current.voters.union(voters).iter().filter(is_changed).count();
+        // If at most one voter changes, the old and new majorities always overlap (thesis §4.1).
+        let is_direct = changed_count == 0 || changed_count == 1 && self.features.single_changes;
+        let outgoing = if is_direct { NodeSet::default() } else { current.voters };
+        let index = self
+            .append_members(Members { voters, outgoing, learners }, out)
+            .ok_or(MembershipError::Impossible)?;
+        // The change may already be able to take its next step.
+        self.advance_membership_change(out);
         self.check_invariants();
         Ok(index)
     }
 
-    fn lags(&self, learner: NodeId) -> bool {
+    fn is_lagging(&self, learner: NodeId) -> bool {
         let Some(slot) = self.state.slot(learner) else { return false };
-        let patience = self.features.election_timeout_max;
-        let round = self.round_within(ROUND_VALIDITY).filter(|round| round.finished.contains(learner));
-        let goal = round.map_or(self.state.commit_index, |round| round.goal);
-        !(self.rules.has_caught_up)(&self.state.progress[slot], goal)
-            || !(self.rules.is_in_touch)(self.contact.voters[slot], self.now, patience)
+        let timeout = self.features.election_timeout_max;
+        let round = self
+            .recent_promotion_round(ROUND_VALIDITY_TIMEOUTS)
+            .filter(|round| round.finished.contains(learner));
+        let target_index = round.map_or(self.state.commit_index, |round| round.target_index);
+        !(self.rules.has_caught_up)(&self.state.progress[slot], target_index)
+            || !(self.rules.is_in_touch)(self.last_contact.voters[slot], self.now, timeout)
     }
 
-    /// The latest round of catching up, if it started within this many election timeouts.
-    fn round_within(&self, timeouts: Time) -> Option<PromotionRound> {
+    /// The latest catch-up round, if it started within this many election timeouts.
+    fn recent_promotion_round(&self, timeouts: Time) -> Option<PromotionRound> {
         let limit = self.features.election_timeout_max.saturating_mul(timeouts);
-        self.promotion.filter(|round| self.now.saturating_sub(round.since) < limit)
+        self.promotion.filter(|round| self.now.saturating_sub(round.started_at) < limit)
     }
 
     /// Records which learners have finished the current round.
-    fn update_round(&mut self) {
-        let Some(round) = self.round_within(1) else { return };
+    fn update_promotion_round(&mut self) {
+        let Some(round) = self.recent_promotion_round(1) else { return };
         let has_finished = |learner: &NodeId| {
             self.state
                 .progress(*learner)
-                .is_some_and(|progress| (self.rules.has_caught_up)(progress, round.goal))
+                .is_some_and(|progress| (self.rules.has_caught_up)(progress, round.target_index))
         };
         let finished = self.state.members.learners.iter().filter(has_finished).collect();
         self.promotion = Some(PromotionRound { finished, ..round });
     }
 
-    /// Appends a configuration to the leader's log, uses it from now on, and sends it.
+    /// Appends a configuration to the leader's log, activates it, and replicates it.
     fn append_members(&mut self, members: Members, out: &mut impl Effects<C>) -> Option<Index> {
         let command = out.command(&members)?;
+        // Only a voter can take over, so removing or demoting the target aborts the transfer.
         if self.transfer.is_some_and(|transfer| !members.voters.contains(transfer.to)) {
             self.end_transfer(None, out);
         }
         let index = self.append(Some(command), out);
-        self.history.push(Placed { index, members });
-        self.use_members();
+        self.config_history.push(IndexedMembers { index, members });
+        self.update_active_members();
         self.promotion = None;
-        self.send_now(out);
-        self.ask_new_members(out);
+        self.broadcast_append(out);
+        self.restart_read_round(out);
         Some(index)
     }
 
-    /// A leader takes the next step of a change as soon as it may: from a joint configuration to the new one, or out of
-    /// office if it is no longer a member.
-    pub(crate) fn continue_change(&mut self, out: &mut impl Effects<C>) {
+    /// Takes the next step of a membership change as soon as it is allowed: the leader leaves the joint
+    /// configuration, or steps down if it is no longer a voter.
+    pub(crate) fn advance_membership_change(&mut self, out: &mut impl Effects<C>) {
         // With a replaced rule, the members may depend on more than the log.
-        self.use_members();
+        self.update_active_members();
         if self.state.role != Role::Leader {
             return;
         }
-        self.update_round();
+        self.update_promotion_round();
         let members = self.state.members;
-        let is_latest = self.history.all().last().is_some_and(|last| last.index == self.state.members_since);
+        // If a later configuration is already in the log, the final one must not be appended again.
+        let is_latest =
+            self.config_history.all().last().is_some_and(|last| last.index == self.state.members_since);
         if is_latest && members.is_joint() && (self.rules.leaves_joint)(&self.state) {
             self.append_members(Members { outgoing: NodeSet::default(), ..members }, out);
         }
@@ -147,108 +158,118 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Begins with the configuration that the driver has given at the start, or with that of the snapshot, if there is one.
-    pub(crate) fn begin_with(&mut self, founders: Members, snapshot: &Snapshot, out: &impl Effects<C>) {
+    /// Initializes the configuration from the snapshot, or from the initial members if there is none.
+    pub(crate) fn init_members(
+        &mut self,
+        initial_members: Members,
+        snapshot: &Snapshot,
+        out: &impl Effects<C>,
+    ) {
         if snapshot.last_index == 0 {
-            self.history.begin_with(Placed { index: 0, members: founders });
-            self.learn_members(1, out);
+            self.config_history.set_base(IndexedMembers { index: 0, members: initial_members });
+            self.load_members_from_log(1, out);
         } else {
             self.restore_members(snapshot, out);
         }
-        self.meet_members();
+        self.rebuild_peers();
     }
 
-    /// A snapshot now stands for the first entries. The driver knows the members that belong to it.
+    /// Resets the base configuration to the one that the driver stored with this snapshot.
     pub(crate) fn restore_members(&mut self, snapshot: &Snapshot, out: &impl Effects<C>) {
         let members = out.members_of(snapshot).unwrap_or_default();
-        self.history.begin_with(Placed { index: snapshot.last_index, members });
-        self.learn_members(snapshot.last_index.saturating_add(1), out);
+        self.config_history.set_base(IndexedMembers { index: snapshot.last_index, members });
+        self.load_members_from_log(snapshot.last_index.saturating_add(1), out);
     }
 
-    /// The entries from this index on are new. They replace all that were there.
-    pub(crate) fn learn_members(&mut self, from: Index, out: &impl Effects<C>) {
+    /// Reloads the configurations from this index on, after those entries were appended or replaced.
+    pub(crate) fn load_members_from_log(&mut self, from: Index, out: &impl Effects<C>) {
         if (self.rules.takes_back)(&self.state, from) {
-            self.history.truncate(from);
+            self.config_history.truncate(from);
         }
         for (index, entry) in (from..).zip(self.state.log.suffix(from)) {
             if let Some(members) = entry.command.as_ref().and_then(|command| out.members(command)) {
-                self.history.push(Placed { index, members });
+                self.config_history.push(IndexedMembers { index, members });
             }
         }
-        self.use_members();
+        self.update_active_members();
     }
 
-    /// Names the present state of the state machine, for a snapshot up to `last_index` that also holds the members. Returns
-    /// `None` if the node does not know them: a new server may apply entries before it receives a configuration.
+    /// Takes a snapshot up to `last_index` that includes the configuration, and returns its identifier.
+    /// Returns `None` if the configuration is unknown: a new node may apply entries before it has one.
     pub(crate) fn snapshot_with_members(
         &mut self,
         last_index: Index,
         out: &mut impl Effects<C>,
     ) -> Option<u64> {
-        let members = self.history.since(last_index).first().map(|first| first.members)?;
+        let members = self.config_history.since(last_index).first().map(|first| first.members)?;
         if members.voters.is_empty() {
             return None;
         }
-        self.history.begin_with(Placed { index: last_index, members });
+        self.config_history.set_base(IndexedMembers { index: last_index, members });
         Some(out.snapshot_with(&members))
     }
 
-    /// Finds the configuration that is in force.
-    pub(crate) fn use_members(&mut self) {
-        let Placed { index, members } = (self.rules.in_force)(&self.state, self.history.all());
+    /// Activates the configuration that the `in_force` rule selects.
+    pub(crate) fn update_active_members(&mut self) {
+        let IndexedMembers { index, members } = (self.rules.in_force)(&self.state, self.config_history.all());
         self.state.members_since = index;
         if members != self.state.members {
             self.state.members = members;
-            self.meet_members();
+            self.rebuild_peers();
         }
     }
 
-    /// Lists the nodes of the present configuration, and keeps what is known about those that stay.
-    fn meet_members(&mut self) {
+    /// Rebuilds the per-node state for the current configuration, keeping that of the remaining nodes.
+    fn rebuild_peers(&mut self) {
         let (members, state) = (self.state.members, &self.state);
-        let nodes: Vec<NodeId> = members.everybody().union(iter::once(state.id).collect()).iter().collect();
-        let fresh = Progress::new(state.log.last_index());
-        let progress =
-            nodes.iter().map(|node| state.slot(*node).map_or(fresh, |slot| state.progress[slot])).collect();
-        let heard = |node: &NodeId| self.contact.voters.get(state.slot(*node)?).copied();
-        self.contact.voters = nodes.iter().map(|node| heard(node).unwrap_or(self.now)).collect();
-        self.pieces.retain_receivers(|node| nodes.contains(&node));
-        self.all_vote = !members.is_joint() && members.voters.len() == nodes.len();
+        // This node always keeps a slot, even if it is not a member.
+        let nodes: Vec<NodeId> = members.all_nodes().union(iter::once(state.id).collect()).iter().collect();
+        let initial_progress = Progress::new(state.log.last_index());
+        let progress = nodes
+            .iter()
+            .map(|node| state.slot(*node).map_or(initial_progress, |slot| state.progress[slot]))
+            .collect();
+        let last_contact = |node: &NodeId| self.last_contact.voters.get(state.slot(*node)?).copied();
+        // New members start as recently heard from, so that CheckQuorum gives them time to reply.
+        self.last_contact.voters = nodes.iter().map(|node| last_contact(node).unwrap_or(self.now)).collect();
+        self.snapshot_transfers.retain_receivers(|node| nodes.contains(&node));
+        self.has_simple_quorum = !members.is_joint() && members.voters.len() == nodes.len();
         (self.state.voters, self.state.progress) = (nodes, progress);
         self.own_slot = self.state.slot(self.state.id).unwrap_or(0);
     }
 
-    /// Returns true if this node may stand for election.
-    pub(crate) fn may_stand(&self) -> bool {
+    /// Returns true if this node may start an election.
+    pub(crate) fn may_campaign(&self) -> bool {
         !self.features.members
-            || (self.rules.may_stand)(&self.state, self.history.since(self.state.commit_index))
+            || (self.rules.may_stand)(&self.state, self.config_history.since(self.state.commit_index))
     }
 
-    /// Returns true if these nodes are a quorum. `size` returns how many are needed, of this number of voters.
+    /// Returns true if these nodes are a quorum. The function maps a voter count to its quorum size.
     #[inline]
-    pub(crate) fn is_quorum(&self, nodes: &[NodeId], size: fn(usize) -> usize) -> bool {
-        if self.all_vote {
-            return quorum::has_quorum(nodes, size(self.state.voters.len()));
+    pub(crate) fn is_quorum(&self, nodes: &[NodeId], quorum_size: fn(usize) -> usize) -> bool {
+        if self.has_simple_quorum {
+            return quorum::has_quorum(nodes, quorum_size(self.state.voters.len()));
         }
-        let votes = |half: NodeSet| nodes.iter().filter(|node| half.contains(**node)).count();
-        self.halves().all(|half| votes(half) >= size(half.len()))
+        let count_votes = |voters: NodeSet| nodes.iter().filter(|node| voters.contains(**node)).count();
+        self.voter_sets().all(|voters| count_votes(voters) >= quorum_size(voters.len()))
     }
 
-    /// The sets of nodes each of which must have a quorum.
-    pub(crate) fn halves(&self) -> impl Iterator<Item = NodeSet> {
+    /// The voter sets that each need a quorum: two in a joint configuration, otherwise one (§6).
+    pub(crate) fn voter_sets(&self) -> impl Iterator<Item = NodeSet> {
         let [voters, outgoing] = (self.rules.electorates)(&self.state.members);
-        iter::once(voters).chain(Some(outgoing).filter(|half| !half.is_empty()))
+        iter::once(voters).chain(Some(outgoing).filter(|voters| !voters.is_empty()))
     }
 
-    /// The highest index that a quorum holds, if not every node votes. At least the commit index.
+    /// The highest index replicated on a quorum of every voter set, and at least the commit index. Used
+    /// when there are learners or the configuration is joint.
     #[inline(never)]
-    pub(crate) fn held_by_quorums(&self) -> Index {
+    pub(crate) fn joint_quorum_index(&self) -> Index {
         let state = &self.state;
-        let held = self.halves().map(|half| {
-            let nodes = state.voters.iter().zip(&state.progress).filter(|(node, _)| half.contains(**node));
-            let held = nodes.map(|(_, progress)| progress.match_index);
-            quorum::highest_held(held, (self.rules.commit_quorum)(half.len()), state.commit_index)
+        let quorum_indexes = self.voter_sets().map(|voters| {
+            let nodes = state.voters.iter().zip(&state.progress).filter(|(node, _)| voters.contains(**node));
+            let match_indexes = nodes.map(|(_, progress)| progress.match_index);
+            quorum::quorum_index(match_indexes, (self.rules.commit_quorum)(voters.len()), state.commit_index)
         });
-        held.min().unwrap_or(state.commit_index)
+        quorum_indexes.min().unwrap_or(state.commit_index)
     }
 }

@@ -1,91 +1,103 @@
-//! Snapshots in pieces (§7, figure 13), for states that are too large for one message.
+//! Chunked snapshots (§7, figure 13), for states that are too large for one message.
 //!
-//! The driver says in how many pieces a snapshot is sent. The leader sends one, waits until the follower says how many
-//! have arrived, and sends the next. A piece is also a heartbeat, and the heartbeat timer repeats one that may be lost.
-//! The follower changes nothing on its disk until it has all of them. If it restarts, the pieces are lost.
+//! The driver determines the number of chunks. The leader sends one, waits for the follower to report
+//! how many it has received, and sends the next. A chunk also acts as a heartbeat, and the heartbeat
+//! timer resends a lost one. The follower persists nothing until it has all chunks, so a restart
+//! discards them.
 
 use crate::effects::Effects;
 use crate::message::{Body, Extension, Message};
 use crate::node::Node;
-use crate::progress::{Mode, Partial};
+use crate::progress::{Mode, PartialSnapshot};
 use crate::types::{Index, NodeId, Role, Snapshot};
 
 impl<C: Clone> Node<C> {
     /// §7: sends a snapshot, because the log no longer has the entries that the receiver needs.
     pub(crate) fn send_snapshot(&mut self, slot: usize, out: &mut impl Effects<C>) {
         let (to, progress) = (self.state.voters[slot], &mut self.state.progress[slot]);
-        let next = self.pieces.next_for(to, progress.match_index, *self.state.log.snapshot());
-        let Partial { snapshot, arrived } = next;
-        let pieces = out.pieces(&snapshot);
-        if pieces <= 1 {
-            progress.sent(snapshot.last_index);
+        let partial =
+            self.snapshot_transfers.snapshot_for(to, progress.match_index, *self.state.log.snapshot());
+        let PartialSnapshot { snapshot, arrived: received } = partial;
+        let chunk_count = out.pieces(&snapshot);
+        if chunk_count <= 1 {
+            progress.record_sent(snapshot.last_index);
             let body = Body::InstallSnapshot(snapshot);
             return out.send(to, Message { term: self.state.current_term, body });
         }
+        // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
         progress.mode = Mode::Probe;
-        self.pieces.sent(to, next);
-        let piece = arrived.min(pieces - 1);
-        self.send_extension(to, Extension::Piece { snapshot, piece, pieces }, out);
+        self.snapshot_transfers.sent(to, partial);
+        let chunk_index = received.min(chunk_count - 1);
+        self.send_extension(to, Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count }, out);
     }
 
-    /// Figure 13, InstallSnapshot with an offset: keeps the piece if it is the next one. With the last piece, the follower
-    /// installs the snapshot and answers as if it had come in one.
-    pub(crate) fn receive_piece(
+    /// Handles InstallSnapshot with an offset (figure 13): stores the chunk if it is the next one. After
+    /// the last chunk, installs the snapshot and replies as for an unchunked one.
+    pub(crate) fn receive_chunk(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
-        (snapshot, piece, pieces): (Snapshot, u32, u32),
+        (snapshot, chunk_index, chunk_count): (Snapshot, u32, u32),
         out: &mut impl Effects<C>,
     ) {
-        let whole = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
-        if !self.follows(from, &whole, snapshot.last_index, out) {
+        let request = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
+        if !self.accept_leader(from, &request, snapshot.last_index, out) {
             return;
         }
-        if (self.rules.install)(&self.view(from, &whole)).is_none() {
-            return self.take_snapshot_of(from, &whole, snapshot, out);
+        // If the snapshot is not needed, acknowledge all of it, so that the leader stops sending chunks.
+        if (self.rules.install)(&self.view(from, &request)).is_none() {
+            return self.finish_snapshot(from, &request, snapshot, out);
         }
-        let incoming = self.pieces.incoming;
-        let mut arrived = (self.rules.arrived)(&self.view(from, &whole), incoming.as_ref());
-        if piece == arrived {
-            out.keep_piece_of(&snapshot, piece, pieces);
-            let first = incoming.filter(|_| piece > 0).map_or(snapshot, |incoming| incoming.snapshot);
+        let incoming = self.snapshot_transfers.incoming;
+        let mut received = (self.rules.arrived)(&self.view(from, &request), incoming.as_ref());
+        // A duplicate or out-of-order chunk is not stored. The reply tells the leader where to resume.
+        if chunk_index == received {
+            out.keep_piece_of(&snapshot, chunk_index, chunk_count);
+            // The driver stores the data under the identifier that came with the first chunk.
+            let first = incoming.filter(|_| chunk_index > 0).map_or(snapshot, |incoming| incoming.snapshot);
             let snapshot = Snapshot { state: first.state, ..snapshot };
-            arrived += 1;
-            if arrived >= pieces {
-                self.pieces.incoming = None;
-                let whole = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
-                return self.take_snapshot_of(from, &whole, snapshot, out);
+            received += 1;
+            if received >= chunk_count {
+                self.snapshot_transfers.incoming = None;
+                let request = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
+                return self.finish_snapshot(from, &request, snapshot, out);
             }
-            self.pieces.incoming = Some(Partial { snapshot, arrived });
+            self.snapshot_transfers.incoming = Some(PartialSnapshot { snapshot, arrived: received });
         }
         self.persist(None, out);
-        self.send_extension(from, Extension::PieceReply { last_index: snapshot.last_index, arrived }, out);
+        self.send_extension(
+            from,
+            Extension::PieceReply { last_index: snapshot.last_index, arrived: received },
+            out,
+        );
     }
 
-    /// The leader sends the next piece. If fewer have arrived than it believed, the receiver has restarted, or the answer
-    /// is an old one; the next heartbeat finds out.
-    pub(crate) fn receive_piece_reply(
+    /// Handles a chunk reply by sending the next chunk. A lower count than expected means that the
+    /// follower has restarted or that the reply is stale; the next heartbeat resolves this.
+    pub(crate) fn receive_chunk_reply(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
-        (last_index, arrived): (Index, u32),
+        (last_index, received): (Index, u32),
         out: &mut impl Effects<C>,
     ) {
         if self.state.role != Role::Leader || message.term != self.state.current_term {
             return;
         }
         // A late reply must not restart a snapshot that the follower has acknowledged.
-        let lacks_it = |slot: &usize| self.state.progress[*slot].match_index < last_index;
-        let Some(slot) = self.state.slot(from).filter(lacks_it) else { return };
-        let begun = self.pieces.replied(from, self.feature_rules.snapshot_patience);
-        let Some(begun) = begun.filter(|begun| begun.snapshot.last_index == last_index) else { return };
-        let before = begun.arrived;
-        begun.arrived = (self.rules.resume_at)(before, arrived);
-        if begun.arrived > before {
+        let needs_snapshot = |slot: &usize| self.state.progress[*slot].match_index < last_index;
+        let Some(slot) = self.state.slot(from).filter(needs_snapshot) else { return };
+        let partial = self.snapshot_transfers.record_reply(from, self.feature_rules.snapshot_patience);
+        let Some(partial) = partial.filter(|partial| partial.snapshot.last_index == last_index) else {
+            return;
+        };
+        let previous = partial.arrived;
+        partial.arrived = (self.rules.resume_at)(previous, received);
+        if partial.arrived > previous {
             self.send_snapshot(slot, out);
-        } else if begun.arrived == 0 && before > 0 {
+        } else if partial.arrived == 0 && previous > 0 {
             // The follower starts over, so it may as well receive the latest snapshot.
-            begun.snapshot = *self.state.log.snapshot();
+            partial.snapshot = *self.state.log.snapshot();
         }
     }
 }

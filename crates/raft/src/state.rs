@@ -15,12 +15,12 @@ use crate::types::{HardState, Index, NodeId, Role, Term};
 pub struct State<C> {
     /// The id of this node.
     pub id: NodeId,
-    /// This node and all members of the cluster, sorted. The position of a node in this list is its slot. `members` says who
-    /// of them votes; that is everybody if the members never change.
+    /// This node and all members, including learners, sorted. A node's index in this list is its slot.
+    /// `members` says which of them vote: all of them, if the membership never changes.
     pub voters: Vec<NodeId>,
     /// The configuration that this node uses (§6).
     pub members: Members,
-    /// The index of that configuration in the log. 0 if the cluster began with it.
+    /// The log index of that configuration. 0 for the initial one.
     pub members_since: Index,
     /// The latest term that this node has seen.
     pub current_term: Term,
@@ -32,14 +32,14 @@ pub struct State<C> {
     pub leader: Option<NodeId>,
     /// The log.
     pub log: Log<C>,
-    /// The highest index known to be committed. It never falls.
+    /// The highest index known to be committed. It never decreases.
     pub commit_index: Index,
     /// The highest index that was passed to the state machine. It follows `commit_index`.
     pub last_applied: Index,
     /// The votes that were counted since this node last became a candidate, its own first.
     pub votes: Vec<NodeId>,
-    /// What a leader knows about each node, by slot. Valid only while this node is leader. The entry in its own slot
-    /// holds how much of its own log it counts.
+    /// The replication progress of each node, by slot. Valid only on a leader. The leader's own slot
+    /// holds the match index that it counts for itself.
     pub progress: Vec<Progress>,
 }
 
@@ -54,17 +54,17 @@ impl<C> State<C> {
     }
 
     /// The other nodes that vote.
-    pub(crate) fn peers(&self) -> impl Iterator<Item = NodeId> {
-        let votes = |node: &NodeId| *node != self.id && self.members.votes(*node);
-        self.voters.iter().copied().filter(votes)
+    pub(crate) fn voting_peers(&self) -> impl Iterator<Item = NodeId> {
+        let is_voting_peer = |node: &NodeId| *node != self.id && self.members.is_voter(*node);
+        self.voters.iter().copied().filter(is_voting_peer)
     }
 
-    /// What this leader knows about another voter. `None` if this node is not leader, or if `peer` is not another
-    /// voter.
+    /// The replication progress of a peer. `None` if this node is not the leader, or if `peer` is not
+    /// another member.
     #[must_use]
     pub fn progress(&self, peer: NodeId) -> Option<&Progress> {
-        let known = self.role == Role::Leader && peer != self.id;
-        if known { self.slot(peer).map(|slot| &self.progress[slot]) } else { None }
+        let is_tracked = self.role == Role::Leader && peer != self.id;
+        if is_tracked { self.slot(peer).map(|slot| &self.progress[slot]) } else { None }
     }
 
     /// The term and the vote, which must survive a crash together with the log.

@@ -1,7 +1,8 @@
 //! Leadership transfer (thesis §3.10): a leader hands over to a node of the administrator's choice.
 //!
-//! The leader takes no more requests and brings the target's log up to date. Then it tells the target to stand for
-//! election at once. If no other node leads after the longest election timeout, it takes requests again.
+//! The leader stops accepting requests and brings the target's log up to date. Then it sends TimeoutNow,
+//! so that the target starts an election immediately. If no other node has taken over after the max
+//! election timeout, the leader accepts requests again.
 //!
 //! Stepping down does not complete a transfer: the target may lose, or be down. The old leader reports the
 //! outcome when it hears the next leader, or when its election timer fires.
@@ -13,21 +14,22 @@ use crate::node::Node;
 use crate::types::{NodeId, Role};
 
 impl<C: Clone> Node<C> {
-    /// Hands leadership over to another voter. [`Effects::transferred`] says how it ended. Returns false, and does
-    /// nothing, if this node does not lead, if `to` is not another voter, or if a transfer is under way.
+    /// Starts a leadership transfer to another voter. [`Effects::transferred`] reports the outcome.
+    /// Returns false and does nothing if this node is not the leader, `to` is not another voter, or a
+    /// transfer is in progress.
     pub fn transfer(&mut self, to: NodeId, out: &mut impl Effects<C>) -> bool {
-        let votes = self.state.members.voters.contains(to) && self.state.progress(to).is_some();
-        let can = votes && self.transfer.is_none();
-        if can {
-            self.transfer = Some(Transfer { to, since: self.now });
-            self.reads.transfer_begins();
-            self.hand_over(out);
+        let is_voter = self.state.members.voters.contains(to) && self.state.progress(to).is_some();
+        let can_transfer = is_voter && self.transfer.is_none();
+        if can_transfer {
+            self.transfer = Some(Transfer { to, started_at: self.now });
+            self.reads.on_transfer_start();
+            self.maybe_send_timeout_now(out);
         }
-        can
+        can_transfer
     }
 
-    /// Tells the target to stand for election if its log is up to date. Otherwise the leader goes on sending entries.
-    pub(crate) fn hand_over(&mut self, out: &mut impl Effects<C>) {
+    /// Sends TimeoutNow if the target's log is up to date. Otherwise replication continues.
+    pub(crate) fn maybe_send_timeout_now(&mut self, out: &mut impl Effects<C>) {
         let Some(Transfer { to, .. }) = self.transfer else { return };
         // Leaving a joint configuration appends an entry, without which the target could not win.
         if self.state.members.is_joint() {
@@ -41,14 +43,14 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// A heartbeat is due: repeats the order, because it may be lost, or gives the transfer up.
+    /// On each heartbeat, aborts a transfer that has timed out, or resends TimeoutNow in case it was lost.
     pub(crate) fn continue_transfer(&mut self, out: &mut impl Effects<C>) {
-        let Some(Transfer { since, .. }) = self.transfer else { return };
-        let waited = self.now.saturating_sub(since);
-        if (self.rules.gives_transfer_up)(waited, self.features.election_timeout_max) {
+        let Some(Transfer { started_at, .. }) = self.transfer else { return };
+        let elapsed = self.now.saturating_sub(started_at);
+        if (self.rules.gives_transfer_up)(elapsed, self.features.election_timeout_max) {
             self.end_transfer(None, out);
         } else {
-            self.hand_over(out);
+            self.maybe_send_timeout_now(out);
         }
     }
 
@@ -69,7 +71,7 @@ impl<C: Clone> Node<C> {
         message: &Message<'_, C>,
         out: &mut impl Effects<C>,
     ) {
-        let is_eligible = self.state.role != Role::Leader && self.state.members.votes(self.state.id);
+        let is_eligible = self.state.role != Role::Leader && self.state.members.is_voter(self.state.id);
         if is_eligible && (self.rules.obeys_timeout_now)(&self.view(from, message)) {
             self.campaign(true, out);
         }

@@ -34,7 +34,7 @@ pub struct Entry<C> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HardState {
-    /// The latest term that the node has seen. It never falls.
+    /// The latest term that the node has seen. It never decreases.
     pub current_term: Term,
     /// The candidate that received this node's vote in `current_term`. It is set at most once in a term.
     pub voted_for: Option<NodeId>,
@@ -88,8 +88,8 @@ impl fmt::Display for Refused {
 
 impl core::error::Error for Refused {}
 
-/// A snapshot (§7): the state of the state machine after an index. It replaces all log entries up to this index. The
-/// driver keeps the state itself; the node knows only its name.
+/// The metadata of a snapshot (§7), which replaces all log entries up to its last index. The driver
+/// stores the data; the node knows only its identifier.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Snapshot {
@@ -97,7 +97,7 @@ pub struct Snapshot {
     pub last_index: Index,
     /// The term of the entry at `last_index`.
     pub last_term: Term,
-    /// The name of the state, as returned by [`Effects::snapshot`](crate::effects::Effects::snapshot).
+    /// The identifier of the snapshot data, as returned by [`Effects::snapshot`](crate::effects::Effects::snapshot).
     pub state: u64,
 }
 

@@ -12,9 +12,14 @@ use crate::types::{Index, NodeId, Term};
 impl<C: Clone> Node<C> {
     /// Sends a MatchCheck if a follower has rejected the last entry that it acknowledged. If that entry is
     /// compacted, the follower receives a snapshot anyway.
-    pub(crate) fn check_match(&self, slot: usize, rejected: Index, out: &mut impl Effects<C>) {
+    pub(crate) fn maybe_send_match_check(
+        &self,
+        slot: usize,
+        rejected_index: Index,
+        out: &mut impl Effects<C>,
+    ) {
         let match_index = self.state.progress[slot].match_index;
-        if rejected == match_index
+        if rejected_index == match_index
             && match_index > 0
             && let Some(match_term) = self.state.log.term_at(match_index)
         {
@@ -26,7 +31,7 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Tells the current leader if the entry is missing.
+    /// Replies with MatchLost if the current leader asks about an entry that this node lacks.
     pub(crate) fn receive_match_check(
         &mut self,
         from: NodeId,
@@ -34,19 +39,20 @@ impl<C: Clone> Node<C> {
         (match_index, match_term): (Index, Term),
         out: &mut impl Effects<C>,
     ) {
-        if term == self.state.current_term && !self.state.log.holds(match_index, match_term) {
+        if term == self.state.current_term && !self.state.log.matches_term(match_index, match_term) {
             self.persist(None, out);
             self.send_extension(from, Extension::MatchLost { match_index }, out);
         }
     }
 
-    /// Forgets what the follower has acknowledged. The next heartbeat probes its log.
+    /// Resets the follower's progress. The next heartbeat probes its log.
     pub(crate) fn receive_match_lost(&mut self, from: NodeId, term: Term, match_index: Index) {
+        // A delayed reply must not undo progress that the follower has made since the check.
         let is_current = term == self.state.current_term
             && self.state.progress(from).is_some_and(|progress| progress.match_index == match_index);
         if let Some(slot) = self.state.slot(from).filter(|_| is_current) {
             self.state.progress[slot] = Progress::new(match_index);
-            self.pieces.retain_receivers(|node| node != from);
+            self.snapshot_transfers.retain_receivers(|node| node != from);
         }
     }
 }

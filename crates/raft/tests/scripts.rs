@@ -1,18 +1,19 @@
-//! Golden scripts: `scripts/*.txt`. The file name is the claim; prose stands above each command, and what the
-//! command did stands below it. `UPDATE_EXPECT=1` writes down what happens now.
+//! Golden scripts in `scripts/*.txt`. Each file name states the behaviour under test. Comments go
+//! above a command, and its expected output below. `UPDATE_EXPECT=1` rewrites the expected output.
 //!
 //! | command | meaning |
 //! |---|---|
 //! | `cluster 3 batch=2 n1=1,1,2@5` | three nodes; n1 starts in term 5 with entries of these terms |
-//! | `cluster 3 snapshot=2` | a snapshot takes the place of two applied entries |
-//! | `timeout n1`, `heartbeat n1` | a timer of n1 runs out |
-//! | `request n1 x` | a client asks n1 for x |
-//! | `durable n1` | the oldest asynchronous sync of n1 comes back |
-//! | `deliver n1 n2`, `duplicate n1 n2`, `drop n1 n2` | the oldest letter from n1 to n2 arrives, arrives and stays, is lost |
-//! | `deliver`, `drop` | all letters that are now on their way arrive, are lost |
-//! | `settle` | everything happens until nothing is left to do; only the outcome is shown |
-//! | `crash n1`, `restart n1` | n1 loses what is not durable; n1 starts with what is |
-//! | `letters`, `progress n1` | what is on its way; what the leader n1 knows |
+//! | `cluster 3 snapshot=2` | nodes take a snapshot every two applied entries |
+//! | `timeout n1`, `heartbeat n1` | n1's election or heartbeat timer fires |
+//! | `request n1 x` | a client submits command x to n1 |
+//! | `durable n1` | n1's oldest asynchronous sync completes |
+//! | `deliver n1 n2`, `drop n1 n2` | delivers or drops the oldest message from n1 to n2 |
+//! | `duplicate n1 n2` | delivers a copy of that message |
+//! | `deliver`, `drop` | delivers or drops all messages in flight |
+//! | `settle` | runs until the cluster is idle, and prints only the final state |
+//! | `crash n1`, `restart n1` | n1 loses its unsynced writes; n1 starts from its durable state |
+//! | `letters`, `progress n1` | prints the messages in flight; prints leader n1's follower progress |
 #![expect(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
 mod common;
@@ -25,17 +26,17 @@ use common::{Server, n, no_ops, notation};
 use expect_test::expect_file;
 use whitewater_raft::{HardState, NodeId, Rules, Stored, Term};
 
-fn folder() -> PathBuf {
+fn scripts_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts")
 }
 
-fn node(word: &str) -> NodeId {
+fn parse_node(word: &str) -> NodeId {
     let number = word.strip_prefix('n').and_then(|number| number.parse().ok());
     n(number.unwrap_or_else(|| panic!("{word:?} is not a node")))
 }
 
-/// `1,1,2@5`
-fn stored(text: &str) -> Stored<String> {
+/// Parses a log and an optional current term, such as `1,1,2@5`.
+fn parse_stored(text: &str) -> Stored<String> {
     let (log, term) = text.split_once('@').unwrap_or((text, ""));
     let terms: Vec<Term> =
         log.split(',').filter(|term| !term.is_empty()).map(|t| t.parse().unwrap()).collect();
@@ -44,164 +45,166 @@ fn stored(text: &str) -> Stored<String> {
     Stored { hard_state, entries: no_ops(&terms), ..Stored::default() }
 }
 
-fn cluster(words: &[&str]) -> Cluster {
-    let mut disks = vec![Stored::default(); words[0].parse().unwrap()];
+fn parse_cluster(args: &[&str]) -> Cluster {
+    let mut disks = vec![Stored::default(); args[0].parse().unwrap()];
     let (mut batch, mut snapshot_every) = (64, u64::MAX);
-    for (key, value) in words[1..].iter().map(|word| word.split_once('=').unwrap()) {
+    for (key, value) in args[1..].iter().map(|word| word.split_once('=').unwrap()) {
         if key == "batch" {
             batch = value.parse().unwrap();
         } else if key == "snapshot" {
             snapshot_every = value.parse().unwrap();
         } else {
-            disks[usize::from(node(key).0)] = stored(value);
+            disks[usize::from(parse_node(key).0)] = parse_stored(value);
         }
     }
-    Cluster::compacting(disks, batch, snapshot_every, Rules::PAPER)
+    Cluster::with_snapshots(disks, batch, snapshot_every, Rules::PAPER)
 }
 
-/// A cluster, and what the present command has done so far.
-struct Play {
+/// A cluster, and the output of the current command so far.
+struct ScriptRunner {
     cluster: Cluster,
-    shown: String,
+    output: String,
 }
 
-impl Play {
-    fn show(&mut self, line: impl std::fmt::Display) {
-        writeln!(self.shown, "{line}").unwrap();
+impl ScriptRunner {
+    fn print(&mut self, line: impl std::fmt::Display) {
+        writeln!(self.output, "{line}").unwrap();
     }
 
-    fn show_node(&mut self, id: NodeId) {
-        let line = match self.cluster.up(id) {
+    fn print_node(&mut self, id: NodeId) {
+        let line = match self.cluster.running(id) {
             Some(server) => notation::node(id, &server.node),
             None => format!("{id} is down"),
         };
-        self.show(line);
+        self.print(line);
     }
 
-    fn show_step(&mut self, id: NodeId) {
-        let did = self.cluster.up(id).map(Server::did).unwrap_or_default();
-        for effect in did {
-            self.show(format!("  {effect}"));
+    fn print_effects(&mut self, id: NodeId) {
+        let effects = self.cluster.running(id).map(Server::effects).unwrap_or_default();
+        for effect in effects {
+            self.print(format!("  {effect}"));
         }
     }
 
     fn step<T>(&mut self, id: NodeId, event: impl FnOnce(&mut Server) -> T) -> T {
         let result = self.cluster.step(id, event).unwrap_or_else(|| panic!("{id} is down"));
-        self.show_node(id);
-        self.show_step(id);
+        self.print_node(id);
+        self.print_effects(id);
         result
     }
 
     fn deliver(&mut self, position: usize) {
-        let from = self.cluster.letters[position].from;
-        let text = self.cluster.letters[position].to_string();
-        self.show(format!("{from} {text}"));
+        let from = self.cluster.in_flight[position].from;
+        let text = self.cluster.in_flight[position].to_string();
+        self.print(format!("{from} {text}"));
         let to = self.cluster.deliver(position);
-        self.show_node(to);
-        self.show_step(to);
+        self.print_node(to);
+        self.print_effects(to);
     }
 
-    fn oldest(&self, from: &str, to: &str) -> usize {
-        let (from, to) = (node(from), node(to));
-        let between = |letter: &common::Letter| letter.from == from && letter.to == to;
+    fn oldest_message(&self, from: &str, to: &str) -> usize {
+        let (from, to) = (parse_node(from), parse_node(to));
+        let is_match = |envelope: &common::Envelope| envelope.from == from && envelope.to == to;
         self.cluster
-            .letters
+            .in_flight
             .iter()
-            .position(between)
+            .position(is_match)
             .unwrap_or_else(|| panic!("no letter from {from} to {to}"))
     }
 
     fn settle(&mut self) {
-        self.cluster.settle(|_, _| {});
+        self.cluster.run_until_idle(|_, _| {});
         for id in self.cluster.ids() {
-            self.show_node(id);
+            self.print_node(id);
         }
     }
 
-    fn progress(&mut self, id: NodeId) {
+    fn print_progress(&mut self, id: NodeId) {
         for peer in self.cluster.ids() {
-            let line = self.cluster.up(id).and_then(|server| notation::progress(&server.node, peer));
+            let line = self.cluster.running(id).and_then(|server| notation::progress(&server.node, peer));
             if let Some(line) = line {
-                self.show(line);
+                self.print(line);
             }
         }
     }
 
-    fn letters(&mut self) {
-        for letter in self.cluster.letters.clone() {
-            self.show(format!("{} {letter}", letter.from));
+    fn print_in_flight(&mut self) {
+        for envelope in self.cluster.in_flight.clone() {
+            self.print(format!("{} {envelope}", envelope.from));
         }
     }
 
     fn crash(&mut self, id: NodeId) {
         let lost = self.cluster.crash(id, 0);
-        self.show(format!("{id} loses {lost} records"));
+        self.print(format!("{id} loses {lost} records"));
     }
 
     fn request(&mut self, id: NodeId, command: &str) {
         if let Err(refused) = self.step(id, |server| server.request(command)) {
-            self.show(format!("  {refused:?}"));
+            self.print(format!("  {refused:?}"));
         }
     }
 
-    fn play(&mut self, command: &str) -> String {
-        let words: Vec<&str> = command.split_whitespace().collect();
-        match words[..] {
+    fn execute(&mut self, command: &str) -> String {
+        let args: Vec<&str> = command.split_whitespace().collect();
+        match args[..] {
             ["cluster", ..] => {
-                self.cluster = cluster(&words[1..]);
+                self.cluster = parse_cluster(&args[1..]);
                 self.settle();
             }
-            ["timeout", id] => self.step(node(id), Server::timeout),
-            ["heartbeat", id] => self.step(node(id), Server::heartbeat),
-            ["request", id, what] => self.request(node(id), what),
-            ["durable", id] => assert!(self.step(node(id), Server::durable), "{id} waits for no sync"),
-            ["deliver"] => (0..self.cluster.letters.len()).for_each(|_| self.deliver(0)),
-            ["deliver", from, to] => self.deliver(self.oldest(from, to)),
+            ["timeout", id] => self.step(parse_node(id), Server::timeout),
+            ["heartbeat", id] => self.step(parse_node(id), Server::heartbeat),
+            ["request", id, payload] => self.request(parse_node(id), payload),
+            ["durable", id] => {
+                assert!(self.step(parse_node(id), Server::finish_sync), "{id} waits for no sync")
+            }
+            ["deliver"] => (0..self.cluster.in_flight.len()).for_each(|_| self.deliver(0)),
+            ["deliver", from, to] => self.deliver(self.oldest_message(from, to)),
             ["duplicate", from, to] => {
-                let letter = self.cluster.letters[self.oldest(from, to)].clone();
-                self.cluster.letters.insert(0, letter);
+                let envelope = self.cluster.in_flight[self.oldest_message(from, to)].clone();
+                self.cluster.in_flight.insert(0, envelope);
                 self.deliver(0);
             }
-            ["drop"] => self.cluster.letters.clear(),
-            ["drop", from, to] => drop(self.cluster.letters.remove(self.oldest(from, to))),
+            ["drop"] => self.cluster.in_flight.clear(),
+            ["drop", from, to] => drop(self.cluster.in_flight.remove(self.oldest_message(from, to))),
             ["settle"] => self.settle(),
-            ["letters"] => self.letters(),
-            ["progress", id] => self.progress(node(id)),
-            ["crash", id] => self.crash(node(id)),
+            ["letters"] => self.print_in_flight(),
+            ["progress", id] => self.print_progress(parse_node(id)),
+            ["crash", id] => self.crash(parse_node(id)),
             ["restart", id] => {
-                self.cluster.restart(node(id));
-                self.show_node(node(id));
+                self.cluster.restart(parse_node(id));
+                self.print_node(parse_node(id));
             }
             _ => panic!("unknown command {command:?}"),
         }
-        std::mem::take(&mut self.shown)
+        std::mem::take(&mut self.output)
     }
 }
 
-/// The script with the outputs as they are now: prose and commands stay, all other lines are made again.
-fn replay(script: &str) -> String {
-    let mut play = Play { cluster: cluster(&["1"]), shown: String::new() };
+/// Runs a script and returns it with regenerated output. Comments and commands are kept.
+fn run_script(script: &str) -> String {
+    let mut runner = ScriptRunner { cluster: parse_cluster(&["1"]), output: String::new() };
     let mut replayed = String::new();
     for line in script.lines() {
         if line.starts_with('#') || line.is_empty() {
             writeln!(replayed, "{line}").unwrap();
         } else if let Some(command) = line.strip_prefix("> ") {
-            write!(replayed, "{line}\n{}", play.play(command)).unwrap();
+            write!(replayed, "{line}\n{}", runner.execute(command)).unwrap();
         }
     }
     replayed
 }
 
-fn check(name: &str) {
-    let path = folder().join(format!("{name}.txt"));
+fn check_script(name: &str) {
+    let path = scripts_dir().join(format!("{name}.txt"));
     let script = std::fs::read_to_string(&path).unwrap();
-    expect_file![path].assert_eq(&replay(&script));
+    expect_file![path].assert_eq(&run_script(&script));
 }
 
 macro_rules! scripts {
     ($($name:ident)*) => {
         const SCRIPTS: &[&str] = &[$(stringify!($name)),*];
-        $(#[test] fn $name() { check(stringify!($name)); })*
+        $(#[test] fn $name() { check_script(stringify!($name)); })*
     };
 }
 
@@ -224,16 +227,16 @@ scripts! {
 #[test]
 fn every_script_is_a_test() {
     let name = |path: PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
-    let mut found: Vec<String> =
-        folder().read_dir().unwrap().map(|file| name(file.unwrap().path())).collect();
-    found.sort();
-    assert_eq!(found, SCRIPTS);
+    let mut file_names: Vec<String> =
+        scripts_dir().read_dir().unwrap().map(|file| name(file.unwrap().path())).collect();
+    file_names.sort();
+    assert_eq!(file_names, SCRIPTS);
 }
 
 #[test]
-fn a_script_with_a_wrong_line_is_refused() {
+fn running_a_script_exposes_wrong_expected_output() {
     let script = "> cluster 1\nn1@0 follower last=0@0 commit=0\n\n> timeout n1\nn1@7 leader\n";
-    let replayed = replay(script);
+    let replayed = run_script(script);
     assert_eq!(script.lines().zip(replayed.lines()).position(|(old, new)| old != new), Some(4));
     assert!(replayed.contains("n1@1 leader last=1@1 commit=0"), "{replayed}");
 }

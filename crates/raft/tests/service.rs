@@ -15,9 +15,9 @@ const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const MS: Duration = Duration::from_millis(1);
 
 #[derive(Debug, Default)]
-struct Bytes(Vec<u8>);
+struct ByteLog(Vec<u8>);
 
-impl StateMachine for Bytes {
+impl StateMachine for ByteLog {
     type Command = u8;
     type Output = usize;
 
@@ -40,15 +40,15 @@ impl StateMachine for Bytes {
 struct Disk {
     memory: MemoryStorage<u8>,
     syncs: Arc<AtomicU32>,
-    fails: Arc<AtomicBool>,
-    /// Changes what is loaded.
-    damage: Option<fn(&mut Saved<u8>)>,
+    sync_fails: Arc<AtomicBool>,
+    /// Corrupts the state when it is loaded.
+    corrupt: Option<fn(&mut Saved<u8>)>,
 }
 
 impl Storage<u8> for Disk {
     fn load(&mut self) -> Result<Saved<u8>, BoxError> {
         let mut saved = self.memory.load()?;
-        self.damage.inspect(|damage| damage(&mut saved));
+        self.corrupt.inspect(|corrupt| corrupt(&mut saved));
         Ok(saved)
     }
 
@@ -58,12 +58,12 @@ impl Storage<u8> for Disk {
 
     fn sync(&mut self) -> Result<(), BoxError> {
         self.syncs.fetch_add(1, SeqCst);
-        if self.fails.load(SeqCst) { Err("disk full".into()) } else { Ok(()) }
+        if self.sync_fails.load(SeqCst) { Err("disk full".into()) } else { Ok(()) }
     }
 }
 
 struct Cluster {
-    nodes: Vec<Raft<Bytes, Disk>>,
+    nodes: Vec<Raft<ByteLog, Disk>>,
     disks: [Disk; 3],
     now: Duration,
     outcomes: Vec<Output<u8, usize>>,
@@ -74,7 +74,7 @@ impl Cluster {
     fn new(configure: impl Fn(Builder, NodeId) -> Builder) -> Self {
         let disks: [Disk; 3] = Default::default();
         let start = |(id, disk): (NodeId, &Disk)| {
-            configure(Builder::new(id, IDS), id).start(MS, disk.clone(), Bytes::default()).unwrap()
+            configure(Builder::new(id, IDS), id).start(MS, disk.clone(), ByteLog::default()).unwrap()
         };
         let nodes = IDS.into_iter().zip(&disks).map(start).collect();
         let mut cluster = Self { nodes, disks, now: 5_000 * MS, outcomes: Vec::new() };
@@ -84,10 +84,10 @@ impl Cluster {
         cluster
     }
 
-    fn deliver(&mut self, mut passes: impl FnMut(&Envelope<u8>) -> bool) {
+    fn deliver(&mut self, mut should_deliver: impl FnMut(&Envelope<u8>) -> bool) {
         while let Some(output) = self.nodes.iter_mut().find_map(|node| node.poll().unwrap()) {
             if let Output::Send(envelope) = output {
-                if passes(&envelope) {
+                if should_deliver(&envelope) {
                     self.nodes[usize::from(envelope.to().0)].receive(self.now, envelope).unwrap();
                 }
             } else {
@@ -96,35 +96,35 @@ impl Cluster {
         }
     }
 
-    fn heartbeat(&mut self, leader: usize, passes: impl FnMut(&Envelope<u8>) -> bool) {
+    fn heartbeat(&mut self, leader: usize, should_deliver: impl FnMut(&Envelope<u8>) -> bool) {
         self.now += 100 * MS;
         self.nodes[leader].tick(self.now).unwrap();
-        self.deliver(passes);
+        self.deliver(should_deliver);
     }
 }
 
 #[test]
-fn invalid_settings_are_named() {
-    let new = || Builder::new(IDS[0], IDS);
+fn builder_error_names_the_invalid_setting() {
+    let base = || Builder::new(IDS[0], IDS);
     for (builder, expected) in [
         (Builder::new(NodeId(7), IDS), "n8, which is NodeId(7), is not among the voters"),
-        (new().election_timeout(Duration::ZERO..=Duration::ZERO), "election_timeout is 0ns to 0ns"),
-        (new().election_timeout(500 * MS..=500 * MS), "the max must be above the min"),
-        (new().election_timeout(MS..=Duration::MAX), "at most a day"),
-        (new().heartbeat(Duration::ZERO), "heartbeat is 0ns"),
-        (new().heartbeat(501 * MS), "at most half the min election timeout, which is 1s"),
-        (new().entries_per_message(0), "entries_per_message is 0"),
-        (new().entries_in_flight(0), "entries_in_flight is 0"),
-        (new().snapshot_every(0), "snapshot_every is 0"),
-        (new().snapshot_chunk_bytes(0), "snapshot_chunk_bytes is 0"),
+        (base().election_timeout(Duration::ZERO..=Duration::ZERO), "election_timeout is 0ns to 0ns"),
+        (base().election_timeout(500 * MS..=500 * MS), "the max must be above the min"),
+        (base().election_timeout(MS..=Duration::MAX), "at most a day"),
+        (base().heartbeat(Duration::ZERO), "heartbeat is 0ns"),
+        (base().heartbeat(501 * MS), "at most half the min election timeout, which is 1s"),
+        (base().entries_per_message(0), "entries_per_message is 0"),
+        (base().entries_in_flight(0), "entries_in_flight is 0"),
+        (base().snapshot_every(0), "snapshot_every is 0"),
+        (base().snapshot_chunk_bytes(0), "snapshot_chunk_bytes is 0"),
     ] {
-        let error = builder.start(MS, Disk::default(), Bytes::default()).unwrap_err().to_string();
+        let error = builder.start(MS, Disk::default(), ByteLog::default()).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
-fn a_leader_with_the_defaults_stays_until_it_loses_its_quorum() {
+fn default_leader_steps_down_only_after_losing_quorum() {
     let mut cluster = Cluster::new(|builder, _| builder);
     (0..100).for_each(|_| cluster.heartbeat(0, |_| true));
     let write = cluster.nodes[0].propose(cluster.now, 1).unwrap();
@@ -141,7 +141,7 @@ fn a_leader_with_the_defaults_stays_until_it_loses_its_quorum() {
 }
 
 #[test]
-fn a_lease_expires_and_the_clock_cannot_go_back() {
+fn lease_expires_and_clock_regression_is_an_error() {
     let mut cluster = Cluster::new(|builder, _| builder.lease_reads(10));
     cluster.heartbeat(0, |_| true);
     let (leader, now) = (&mut cluster.nodes[0], cluster.now);
@@ -153,7 +153,7 @@ fn a_lease_expires_and_the_clock_cannot_go_back() {
 }
 
 #[test]
-fn proposals_are_sent_before_the_one_sync_that_they_share() {
+fn batched_proposals_are_sent_before_their_single_sync() {
     let mut cluster = Cluster::new(|builder, _| builder);
     let syncs = Arc::clone(&cluster.disks[0].syncs);
     syncs.store(0, SeqCst);
@@ -166,13 +166,13 @@ fn proposals_are_sent_before_the_one_sync_that_they_share() {
 #[test]
 fn a_node_whose_sync_fails_acknowledges_nothing_and_stops() {
     let mut cluster = Cluster::new(|builder, _| builder);
-    cluster.disks[1].fails.store(true, SeqCst);
+    cluster.disks[1].sync_fails.store(true, SeqCst);
     cluster.nodes[0].propose(cluster.now, 1).unwrap();
     let Ok(Some(Output::Send(envelope))) = cluster.nodes[0].poll() else { panic!("nothing was sent") };
     assert!(matches!(cluster.nodes[2].receive(cluster.now, envelope.clone()), Err(Error::Invalid(_))));
     let error = cluster.nodes[1].receive(cluster.now, envelope).unwrap_err();
     assert!(error.is_fatal() && error.to_string() == "the storage failed: disk full");
-    cluster.disks[1].fails.store(false, SeqCst);
+    cluster.disks[1].sync_fails.store(false, SeqCst);
     assert!(matches!(cluster.nodes[1].poll(), Err(Error::Stopped)));
     assert!(matches!(cluster.nodes[1].tick(cluster.now), Err(Error::Stopped)));
 }
@@ -183,10 +183,11 @@ fn a_restart_keeps_the_stored_voters_and_rejects_an_inconsistent_storage() {
     cluster.nodes[0].propose(cluster.now, 1).unwrap();
     cluster.deliver(|_| true);
     let disk = cluster.nodes.remove(0).into_storage();
-    let restart =
-        |damage| Builder::new(IDS[0], [IDS[0]]).start(MS, Disk { damage, ..disk.clone() }, Bytes::default());
+    let restart = |corrupt| {
+        Builder::new(IDS[0], [IDS[0]]).start(MS, Disk { corrupt, ..disk.clone() }, ByteLog::default())
+    };
     assert_eq!(restart(None).unwrap().members().voters.len(), 3);
-    let error = |damage| restart(Some(damage)).unwrap_err().to_string();
+    let error = |corrupt| restart(Some(corrupt)).unwrap_err().to_string();
     assert!(
         error(|saved| saved.hard_state.current_term = 0)
             .ends_with("the current term is 0, but the log ends in term 1")
@@ -199,8 +200,11 @@ fn a_restart_keeps_the_stored_voters_and_rejects_an_inconsistent_storage() {
         error(|saved| saved.snapshot.as_mut().unwrap().members = Default::default())
             .contains("snapshot differs")
     );
-    let other = Builder::joining(IDS[1]).start(MS, disk, Bytes::default()).unwrap_err();
-    assert!(other.to_string().ends_with("it belongs to n1, and this node is n2"), "{other}");
+    let wrong_node_error = Builder::joining(IDS[1]).start(MS, disk, ByteLog::default()).unwrap_err();
+    assert!(
+        wrong_node_error.to_string().ends_with("it belongs to n1, and this node is n2"),
+        "{wrong_node_error}"
+    );
 }
 
 #[test]
@@ -219,7 +223,7 @@ fn chunks_of_leaders_with_different_chunk_sizes_are_not_mixed() {
 }
 
 #[test]
-fn a_new_node_must_be_a_learner_first() {
+fn new_node_must_catch_up_as_learner_before_promotion() {
     let mut cluster = Cluster::new(|builder, _| builder);
     let error = cluster.nodes[0].change_members(cluster.now, [IDS[0], NodeId(7)], []).unwrap_err();
     assert!(error.to_string().starts_with("n8 is not a member"), "{error}");
@@ -235,7 +239,7 @@ fn a_restarted_follower_honours_a_lease_without_using_leases() {
     cluster.heartbeat(0, |_| true);
     for id in [IDS[1], IDS[2]] {
         let disk = cluster.nodes.remove(1).into_storage();
-        cluster.nodes.push(Builder::new(id, IDS).start(cluster.now, disk, Bytes::default()).unwrap());
+        cluster.nodes.push(Builder::new(id, IDS).start(cluster.now, disk, ByteLog::default()).unwrap());
     }
     cluster.nodes[1].campaign(cluster.now).unwrap();
     cluster.deliver(|envelope| envelope.to() != IDS[0]);
@@ -250,7 +254,7 @@ fn a_wiped_node_that_joins_does_not_vote_and_a_lost_commit_is_fatal() {
     for (builder, role) in
         [(Builder::joining(IDS[1]), Role::Follower), (Builder::new(IDS[1], IDS), Role::Leader)]
     {
-        cluster.nodes[1] = builder.start(MS, Disk::default(), Bytes::default()).unwrap();
+        cluster.nodes[1] = builder.start(MS, Disk::default(), ByteLog::default()).unwrap();
         cluster.now += 5_000 * MS;
         cluster.nodes[2].campaign(cluster.now).unwrap();
         cluster.deliver(|envelope| envelope.to() != IDS[0]);

@@ -2,4 +2,4 @@
 
 pub use crate::outcome::test_report::conclusion::TestReportExt;
 pub use crate::outcome::test_report::suite::SuiteExt;
-pub use crate::sections::checks::basic_gaps;
+pub use crate::sections::checks::unexercised_basic_checks;

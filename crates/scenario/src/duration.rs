@@ -1,12 +1,15 @@
 //! Durations as text, such as `150ms`, `1.5s` or `1h30m`. The unit is required.
 //!
-//! Reading and writing are exact and use no floats.
+//! Parsing and formatting are exact and use no floating point.
 
-use crate::syntax::lexer::{Kind, Lexer, Mistake};
+use crate::syntax::lexer::{Lexer, SyntaxError, TokenKind};
 use crate::syntax::suggest::nearest;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::types::Nanos;
+
+#[doc(hidden)]
+pub use crate::compat::duration::*;
 
 /// One day in nanoseconds: the longest duration allowed.
 pub const DAY: Nanos = 86_400_000_000_000;
@@ -29,63 +32,66 @@ const TOO_LONG: &str = "a duration must be at most 24h";
 /// # Errors
 ///
 /// If the text is anything else, is finer than a nanosecond, or is longer than 24 hours.
-pub fn parse(text: &str) -> Result<Nanos, Mistake> {
+pub fn parse(text: &str) -> Result<Nanos, SyntaxError> {
     let mut lexer = Lexer::new(text);
-    let mut number = lexer.next();
-    if number.kind != Kind::Number {
-        return Err(number.mistake(format!("expected a duration such as \"150ms\", found {number}")));
+    let mut token = lexer.next();
+    if token.kind != TokenKind::Number {
+        return Err(token.error(format!("expected a duration such as \"150ms\", found {token}")));
     }
-    let (mut total, mut previous) = (0, Nanos::MAX);
-    while number.kind == Kind::Number {
-        let unit = unit(&mut lexer)?;
-        if unit >= previous {
-            return Err(number.mistake("use each unit once, largest first, as in \"1h30m\""));
+    let (mut total, mut previous_unit) = (0, Nanos::MAX);
+    while token.kind == TokenKind::Number {
+        let unit = parse_unit(&mut lexer)?;
+        if unit >= previous_unit {
+            return Err(token.error("use each unit once, largest first, as in \"1h30m\""));
         }
-        total += scaled(number.text, unit).map_err(|message| number.mistake(message))?;
+        total += scale_to_nanos(token.text, unit).map_err(|message| token.error(message))?;
         if total > DAY {
-            return Err(number.mistake(TOO_LONG));
+            return Err(token.error(TOO_LONG));
         }
-        (previous, number) = (unit, lexer.next());
+        (previous_unit, token) = (unit, lexer.next());
     }
-    if number.kind != Kind::End {
-        return Err(number.mistake(format!("expected the end of the duration, found {number}")));
+    if token.kind != TokenKind::End {
+        return Err(token.error(format!("expected the end of the duration, found {token}")));
     }
     Ok(total)
 }
 
-/// Reads a unit and returns its length.
-fn unit(lexer: &mut Lexer<'_>) -> Result<Nanos, Mistake> {
+/// Parses a unit and returns its length in nanoseconds.
+fn parse_unit(lexer: &mut Lexer<'_>) -> Result<Nanos, SyntaxError> {
     let unit = lexer.next_unit();
     UNITS.iter().find(|(name, _)| unit.is(name)).map(|(_, nanos)| *nanos).ok_or_else(|| {
-        let meant = nearest(unit.text, UNITS.map(|(name, _)| name)).filter(|_| unit.kind == Kind::Word);
-        unit.mistake(format!("expected a unit (ns, us, ms, s, m or h), found {unit}")).meant(meant)
+        let suggestion =
+            nearest(unit.text, UNITS.map(|(name, _)| name)).filter(|_| unit.kind == TokenKind::Word);
+        unit.error(format!("expected a unit (ns, us, ms, s, m or h), found {unit}"))
+            .with_suggestion(suggestion)
     })
 }
 
-/// A decimal number times a unit.
-fn scaled(number: &str, unit: Nanos) -> Result<Nanos, &'static str> {
+/// Multiplies a decimal number by a unit, exactly, and returns nanoseconds.
+fn scale_to_nanos(number: &str, unit: Nanos) -> Result<Nanos, &'static str> {
     const TOO_FINE: &str = "a duration must be a whole number of nanoseconds";
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let fraction = fraction.trim_end_matches('0');
     let mut nanos = u128::from(whole.parse::<u64>().map_err(|_| TOO_LONG)?) * u128::from(unit);
     if !fraction.is_empty() {
-        let places = u32::try_from(fraction.len()).ok().filter(|&places| places <= 13).ok_or(TOO_FINE)?;
-        let parts = u128::from(fraction.parse::<u64>().map_err(|_| TOO_FINE)?) * u128::from(unit);
-        let scale = 10_u128.pow(places);
-        if parts % scale != 0 {
+        let decimals =
+            u32::try_from(fraction.len()).ok().filter(|&decimals| decimals <= 13).ok_or(TOO_FINE)?;
+        let scaled_fraction = u128::from(fraction.parse::<u64>().map_err(|_| TOO_FINE)?) * u128::from(unit);
+        let scale = 10_u128.pow(decimals);
+        if scaled_fraction % scale != 0 {
             return Err(TOO_FINE);
         }
-        nanos += parts / scale;
+        nanos += scaled_fraction / scale;
     }
     Nanos::try_from(nanos).ok().filter(|&nanos| nanos <= DAY).ok_or(TOO_LONG)
 }
 
-/// A time in nanoseconds whose `Display` is its exact text in a scenario file. The unit is the longest one, up to
-/// seconds, that is not longer than the time.
+/// Formats nanoseconds exactly, in scenario file syntax. Uses the largest unit, up to seconds, that
+/// does not exceed the duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shown(pub Nanos);
+pub struct DisplayDuration(pub Nanos);
 
-impl fmt::Display for Shown {
+impl fmt::Display for DisplayDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, unit) = match self.0 {
             0 => ("s", 1_000_000_000),
@@ -94,17 +100,17 @@ impl fmt::Display for Shown {
             1_000_000..1_000_000_000 => ("ms", 1_000_000),
             1_000_000_000.. => ("s", 1_000_000_000),
         };
-        let (whole, rest) = (self.0 / unit, self.0 % unit);
-        if rest == 0 {
+        let (whole, remainder) = (self.0 / unit, self.0 % unit);
+        if remainder == 0 {
             return write!(f, "{whole}{name}");
         }
-        let places = unit.ilog10() as usize;
-        let digits = format!("{rest:0places$}");
+        let decimals = unit.ilog10() as usize;
+        let digits = format!("{remainder:0decimals$}");
         write!(f, "{whole}.{}{name}", digits.trim_end_matches('0'))
     }
 }
 
-/// A time in a scenario file, in nanoseconds.
+/// A duration in a scenario file, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Time(pub(crate) Nanos);
 
@@ -124,9 +130,9 @@ impl Visitor<'_> for TimeVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Time, E> {
-        parse(text).map(Time).map_err(|mistake| match mistake.help {
-            None => E::custom(mistake.message),
-            Some(help) => E::custom(format!("{}; {help}", mistake.message)),
+        parse(text).map(Time).map_err(|error| match error.help {
+            None => E::custom(error.message),
+            Some(help) => E::custom(format!("{}; {help}", error.message)),
         })
     }
 }
@@ -138,7 +144,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     #[test]
-    fn times_read_as_they_are_written() {
+    fn valid_durations_parse_to_exact_nanoseconds() {
         let table = [
             ("150ms", 150_000_000),
             ("1.5s", 1_500_000_000),
@@ -165,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_time_is_refused_at_its_place() {
+    fn invalid_duration_is_rejected_with_its_offset() {
         let table = [
             ("150", 3, "unit"),
             ("", 0, "duration"),
@@ -189,16 +195,16 @@ mod tests {
             (".5s", 0, "duration"),
             ("1µs", 1, "unit"),
         ];
-        for (text, at, word) in table {
-            let mistake = parse(text).unwrap_err();
-            assert_eq!(mistake.at, at, "{text}: {mistake}");
-            assert!(mistake.message.contains(word), "{text}: {mistake}");
+        for (text, offset, fragment) in table {
+            let error = parse(text).unwrap_err();
+            assert_eq!(error.at, offset, "{text}: {error}");
+            assert!(error.message.contains(fragment), "{text}: {error}");
         }
         assert_eq!(parse("5Ms").unwrap_err().help.as_deref(), Some("did you mean `ms`?"));
     }
 
     #[test]
-    fn the_shown_form_is_short() {
+    fn display_uses_largest_unit_up_to_seconds() {
         let table = [
             (0, "0s"),
             (999, "999ns"),
@@ -208,7 +214,7 @@ mod tests {
             (DAY, "86400s"),
         ];
         for (nanos, text) in table {
-            assert_eq!(Shown(nanos).to_string(), text);
+            assert_eq!(DisplayDuration(nanos).to_string(), text);
         }
     }
 
@@ -216,12 +222,12 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn what_is_shown_reads_back(nanos in 0..=DAY) {
-            prop_assert_eq!(parse(&Shown(nanos).to_string()), Ok(nanos));
+        fn displayed_duration_round_trips(nanos in 0..=DAY) {
+            prop_assert_eq!(parse(&DisplayDuration(nanos).to_string()), Ok(nanos));
         }
 
         #[test]
-        fn no_text_makes_it_panic(text in ".{0,40}") {
+        fn parse_never_panics_on_arbitrary_text(text in ".{0,40}") {
             let _ = parse(&text);
         }
     }

@@ -5,7 +5,7 @@ pub use crate::model::annotations::{
 };
 pub use crate::scenario::from_plan::from_plan;
 
-use crate::model::per_node::of_one_node;
+use crate::model::per_node::split_node_prefix;
 use crate::model::plan::SystemConfig;
 use whitewater_check::types::NodeId;
 
@@ -29,7 +29,7 @@ pub trait SystemConfigExt {
 impl SystemConfigExt for SystemConfig {
     fn node_settings(&self) -> impl Iterator<Item = NodeSetting<'_>> {
         self.names().filter_map(|full_name| {
-            of_one_node(full_name).map(|(node, name)| NodeSetting { node, name, full_name })
+            split_node_prefix(full_name).map(|(node, name)| NodeSetting { node, name, full_name })
         })
     }
 }

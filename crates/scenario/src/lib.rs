@@ -1,19 +1,20 @@
-//! The scenario language: a scenario file and a seed give the plan that a simulated world runs.
+//! The scenario language: a scenario file and a seed yield the plan that the simulator runs.
 //!
-//! | module | job |
+//! | module | purpose |
 //! |---|---|
 //! | [`scenario`] | the entry point: parses a file and reports every error in it |
 //! | `syntax` | encodings, JSON5, positions, `--set` and diagnostics |
-//! | `file` | the types of a file, its JSON Schema, and drawing a plan from it |
-//! | `validate` | errors in the meaning of a file, and warnings |
-//! | `write` | from a plan back to a file |
-//! | `model` | the [`plan`] that a world runs, and its actions |
+//! | `file` | the deserialized types, their JSON Schema, and sampling a plan from them |
+//! | `validate` | semantic errors and warnings |
+//! | `write` | serializes a plan as a scenario file |
+//! | `model` | the [`plan`] that the simulator runs, and its actions |
 //! | [`predicate`] | conditions on the cluster, such as `count(leaders) > 1` |
-//! | `random` | addressed random numbers, and distributions of times |
-//! | [`measure`] | what can be measured, and histograms of the values |
-//! | [`duration`], [`text`] | times, rates and sets of nodes as text |
-//! | [`ladder`] | the digests after each step, as a capsule stores them |
+//! | `random` | keyed random numbers and distributions of durations |
+//! | [`measure`] | metrics and their histograms |
+//! | [`duration`], [`text`] | durations, rates and node sets as text |
+//! | [`ladder`] | the digest checkpoints that a capsule stores |
 
+mod compat;
 pub mod duration;
 mod file;
 #[doc(hidden)]
@@ -29,10 +30,13 @@ pub mod text;
 mod validate;
 mod write;
 
-pub use crate::model::per_node as single;
+pub use crate::model::per_node;
 pub use crate::model::plan;
 pub use crate::random::distribution;
-pub use crate::random::draws as chance;
+pub use crate::random::draws;
+
+#[doc(hidden)]
+pub use crate::compat::root::*;
 
 /// The kinds of faults.
 pub mod family {

@@ -1,11 +1,11 @@
-//! Measures: what a scenario can measure, and histograms of the values.
+//! The metrics that a scenario can record, and histograms of their values.
 //!
-//! A histogram stays small however many values it has, and the histograms of many runs add up to that of a campaign, in
-//! any order. No float is involved.
+//! A histogram's size is bounded regardless of the number of values. The histograms of individual
+//! runs can be merged in any order into that of a campaign. No floating point is used.
 
 use std::fmt;
 
-/// Something that a scenario can measure.
+/// A metric that a scenario can record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Measure {
     /// From the first candidacy since the last leader was elected until the next leader is elected.
@@ -15,11 +15,11 @@ pub enum Measure {
     /// From the crash of a leader until every other live node has received the first AppendEntries of one leader with a
     /// later term (§9.3). A leader that crashes before that does not count.
     ReplacementTime,
-    /// From a client's request to its answer, retries included.
+    /// The time from a client's request to its response, including retries.
     CommitLatency,
-    /// How long waiting clients got no answer. Only times longer than the shortest election timeout count.
+    /// Periods longer than the min election timeout in which no waiting client got a response.
     Unavailability,
-    /// Answers to clients per second, during the time of faults. There is one value for each run.
+    /// Client responses per second before recovery begins. One value per run.
     Throughput,
 }
 
@@ -28,12 +28,12 @@ pub enum Measure {
 pub enum Unit {
     /// Virtual time in nanoseconds.
     Nanoseconds,
-    /// A number per second.
+    /// A rate per second.
     PerSecond,
 }
 
 impl Measure {
-    /// How many measures there are, for tables by measure.
+    /// The number of measures, for sizing arrays indexed by measure.
     pub const COUNT: usize = 6;
 
     /// All measures.
@@ -59,9 +59,9 @@ impl Measure {
         }
     }
 
-    /// What the measure means, in one sentence.
+    /// A one-sentence description of the measure.
     #[must_use]
-    pub fn about(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::ElectionTime => {
                 "Time from the first candidacy after a successful election until the next leader is \
@@ -107,32 +107,32 @@ impl fmt::Display for Measure {
     }
 }
 
-/// The precision of a histogram: a bucket is at most one 64th of its value wide.
-const FINE_BITS: u32 = 6;
-const FINE: u64 = 1 << FINE_BITS;
+/// The histogram's precision: a bucket's width is at most 1/64 of its value.
+const PRECISION_BITS: u32 = 6;
+const SUB_BUCKETS: u64 = 1 << PRECISION_BITS;
 
-/// Many values, each to within one 64th. The least value, the greatest value, the sum and the number of values are
+/// A log-linear histogram with a relative error of at most 1/64. The min, max, sum and count are
 /// exact.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Histogram {
-    /// How many values are in each bucket, up to the last bucket that is not empty.
+    /// The count per bucket, up to the last non-empty bucket.
     buckets: Vec<u32>,
     count: u64,
     sum: u128,
-    least: u64,
-    greatest: u64,
+    min: u64,
+    max: u64,
 }
 
 impl Histogram {
     /// Adds a value.
     pub fn add(&mut self, value: u64) {
-        let bucket = bucket_of(value);
+        let bucket = bucket_index(value);
         if bucket >= self.buckets.len() {
             self.buckets.resize(bucket + 1, 0);
         }
         self.buckets[bucket] = self.buckets[bucket].saturating_add(1);
-        self.least = if self.count == 0 { value } else { self.least.min(value) };
-        self.greatest = self.greatest.max(value);
+        self.min = if self.count == 0 { value } else { self.min.min(value) };
+        self.max = self.max.max(value);
         self.count += 1;
         self.sum += u128::from(value);
     }
@@ -143,38 +143,38 @@ impl Histogram {
             return;
         }
         self.buckets.resize(self.buckets.len().max(other.buckets.len()), 0);
-        for (mine, theirs) in self.buckets.iter_mut().zip(&other.buckets) {
-            *mine = mine.saturating_add(*theirs);
+        for (count, other_count) in self.buckets.iter_mut().zip(&other.buckets) {
+            *count = count.saturating_add(*other_count);
         }
-        self.least = if self.count == 0 { other.least } else { self.least.min(other.least) };
-        self.greatest = self.greatest.max(other.greatest);
+        self.min = if self.count == 0 { other.min } else { self.min.min(other.min) };
+        self.max = self.max.max(other.max);
         self.count += other.count;
         self.sum += other.sum;
     }
 
-    /// Restores a histogram from its buckets, as [`Histogram::buckets`] returns them, and from its sum, least and
-    /// greatest value. Returns `None` if these do not fit together.
+    /// Rebuilds a histogram from the output of [`Histogram::buckets`] and its sum, min and max.
+    /// Returns `None` if they are inconsistent.
     #[must_use]
-    pub fn restored(
+    pub fn from_buckets(
         buckets: impl IntoIterator<Item = (u64, u32)>,
         sum: u128,
-        (least, greatest): (u64, u64),
+        (min, max): (u64, u64),
     ) -> Option<Self> {
-        let mut histogram = Self { least, greatest, sum, ..Self::default() };
-        for (top, count) in buckets {
-            let bucket = bucket_of(top);
-            if count == 0 || top_of(bucket) != top || bucket < histogram.buckets.len() {
+        let mut histogram = Self { min, max, sum, ..Self::default() };
+        for (upper_bound, count) in buckets {
+            let bucket = bucket_index(upper_bound);
+            if count == 0 || bucket_upper_bound(bucket) != upper_bound || bucket < histogram.buckets.len() {
                 return None;
             }
             histogram.buckets.resize(bucket + 1, 0);
             histogram.buckets[bucket] = count;
             histogram.count += u64::from(count);
         }
-        let (low, high) = (bucket_of(least), bucket_of(greatest));
-        let ends = histogram.buckets.iter().position(|count| *count > 0) == Some(low)
+        let (low, high) = (bucket_index(min), bucket_index(max));
+        let bounds_match = histogram.buckets.iter().position(|count| *count > 0) == Some(low)
             && histogram.buckets.len() == high + 1
-            && least <= greatest;
-        (histogram.count == 0 || ends).then_some(histogram)
+            && min <= max;
+        (histogram.count == 0 || bounds_match).then_some(histogram)
     }
 
     /// The exact sum of all values.
@@ -183,29 +183,29 @@ impl Histogram {
         self.sum
     }
 
-    /// Removes all values. Keeps the memory.
+    /// Removes all values, keeping the allocation.
     pub fn clear(&mut self) {
         let mut buckets = std::mem::take(&mut self.buckets);
         buckets.clear();
         *self = Self { buckets, ..Self::default() };
     }
 
-    /// How many values there are.
+    /// The number of values.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// The least value; `None` if there are no values.
+    /// The minimum, or `None` if the histogram is empty.
     #[must_use]
-    pub fn least(&self) -> Option<u64> {
-        (self.count > 0).then_some(self.least)
+    pub fn min(&self) -> Option<u64> {
+        (self.count > 0).then_some(self.min)
     }
 
-    /// The greatest value; `None` if there are no values.
+    /// The maximum, or `None` if the histogram is empty.
     #[must_use]
-    pub fn greatest(&self) -> Option<u64> {
-        (self.count > 0).then_some(self.greatest)
+    pub fn max(&self) -> Option<u64> {
+        (self.count > 0).then_some(self.max)
     }
 
     /// The mean, rounded down; `None` if there are no values.
@@ -214,38 +214,38 @@ impl Histogram {
         self.sum.checked_div(u128::from(self.count)).map(|mean| mean as u64)
     }
 
-    /// The value that `percent` percent of the values do not exceed, to within one 64th; `None` if there are no values.
+    /// The given percentile, accurate to 1/64, or `None` if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, percent: u8) -> Option<u64> {
-        let greatest = self.greatest()?;
+        let max = self.max()?;
         let rank = (u128::from(self.count) * u128::from(percent.min(100))).div_ceil(100).max(1) as u64;
-        let mut seen = 0;
-        let reached = self.buckets.iter().position(|&bucket| {
-            seen += u64::from(bucket);
-            seen >= rank
+        let mut cumulative = 0;
+        let index = self.buckets.iter().position(|&bucket| {
+            cumulative += u64::from(bucket);
+            cumulative >= rank
         });
-        Some(reached.map_or(greatest, |bucket| top_of(bucket).clamp(self.least, greatest)))
+        Some(index.map_or(max, |bucket| bucket_upper_bound(bucket).clamp(self.min, max)))
     }
 
-    /// The buckets that are not empty: the highest value of each bucket, and how many values are in it.
+    /// Iterates over the upper bound and count of each non-empty bucket.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u32)> {
-        let filled = self.buckets.iter().enumerate().filter(|(_, count)| **count > 0);
-        filled.map(|(bucket, &count)| (top_of(bucket), count))
+        let non_empty = self.buckets.iter().enumerate().filter(|(_, count)| **count > 0);
+        non_empty.map(|(bucket, &count)| (bucket_upper_bound(bucket), count))
     }
 }
 
-/// The bucket of a value. Each value below 128 has its own bucket. Above that there are 64 buckets for each doubling.
-fn bucket_of(value: u64) -> usize {
-    let doublings = (u64::BITS - (value | FINE).leading_zeros()) - (FINE_BITS + 1);
-    (u64::from(doublings) * FINE + (value >> doublings)) as usize
+/// The bucket of a value. Values below 128 are exact; above that, each power of two has 64 buckets.
+fn bucket_index(value: u64) -> usize {
+    let shift = (u64::BITS - (value | SUB_BUCKETS).leading_zeros()) - (PRECISION_BITS + 1);
+    (u64::from(shift) * SUB_BUCKETS + (value >> shift)) as usize
 }
 
-/// The highest value of a bucket.
-fn top_of(bucket: usize) -> u64 {
+/// The largest value that falls into a bucket.
+fn bucket_upper_bound(bucket: usize) -> u64 {
     let bucket = bucket as u64;
-    let doublings = (bucket / FINE).saturating_sub(1);
-    let step = bucket - doublings * FINE;
-    (((u128::from(step) + 1) << doublings) - 1) as u64
+    let shift = (bucket / SUB_BUCKETS).saturating_sub(1);
+    let mantissa = bucket - shift * SUB_BUCKETS;
+    (((u128::from(mantissa) + 1) << shift) - 1) as u64
 }
 
 #[cfg(test)]
@@ -253,73 +253,71 @@ mod tests {
     use super::*;
     use crate::random::draws::{Key, Purpose};
 
-    fn of(values: impl IntoIterator<Item = u64>) -> Histogram {
+    fn histogram_of(values: impl IntoIterator<Item = u64>) -> Histogram {
         let mut histogram = Histogram::default();
         values.into_iter().for_each(|value| histogram.add(value));
         histogram
     }
 
     #[test]
-    fn a_bucket_ends_where_the_next_one_begins() {
+    fn buckets_are_contiguous() {
         for bucket in 0..3_000 {
-            let top = top_of(bucket);
-            assert_eq!(bucket_of(top), bucket);
-            assert_eq!(bucket_of(top + 1), bucket + 1, "after {top}");
+            let upper_bound = bucket_upper_bound(bucket);
+            assert_eq!(bucket_index(upper_bound), bucket);
+            assert_eq!(bucket_index(upper_bound + 1), bucket + 1, "after {upper_bound}");
         }
-        assert_eq!(top_of(bucket_of(u64::MAX)), u64::MAX);
+        assert_eq!(bucket_upper_bound(bucket_index(u64::MAX)), u64::MAX);
     }
 
     #[test]
-    fn quantiles_are_those_of_the_sorted_values_to_within_one_64th() {
+    fn quantiles_are_accurate_to_one_64th() {
         let key = Key::new(3, Purpose::Scenario, 0);
         let mut values: Vec<u64> = (0..5_000).map(|n| key.draw(n) >> (20 + n % 40)).collect();
-        let histogram = of(values.iter().copied());
+        let histogram = histogram_of(values.iter().copied());
         values.sort_unstable();
         for percent in [0, 1, 50, 90, 99, 100] {
             let rank = (values.len() * usize::from(percent)).div_ceil(100).max(1);
-            let (exact, found) = (values[rank - 1], histogram.quantile(percent).unwrap());
-            assert!(found >= exact && found - exact <= exact / 64, "{percent}: {found} for {exact}");
+            let (exact, estimate) = (values[rank - 1], histogram.quantile(percent).unwrap());
+            assert!(estimate >= exact && estimate - exact <= exact / 64, "{percent}: {estimate} for {exact}");
         }
-        assert_eq!(histogram.least(), values.first().copied());
-        assert_eq!(histogram.greatest(), values.last().copied());
+        assert_eq!(histogram.min(), values.first().copied());
+        assert_eq!(histogram.max(), values.last().copied());
         assert_eq!(histogram.mean(), Some(values.iter().sum::<u64>() / 5_000));
     }
 
     #[test]
-    fn merging_is_as_if_all_values_had_gone_into_one() {
-        let (mut few, many) = (of([7]), of(1..=1_000));
+    fn merge_equals_adding_all_values_to_one_histogram() {
+        let (mut few, many) = (histogram_of([7]), histogram_of(1..=1_000));
         few.merge(&Histogram::default());
         few.merge(&many);
-        assert_eq!(few, of((1..=1_000).chain([7])));
+        assert_eq!(few, histogram_of((1..=1_000).chain([7])));
         let mut empty = Histogram::default();
         empty.merge(&many);
         assert_eq!(empty, many);
     }
 
     #[test]
-    fn without_values_there_is_nothing_to_say() {
+    fn empty_histogram_has_no_statistics() {
         let empty = Histogram::default();
-        assert_eq!(
-            (empty.quantile(50), empty.mean(), empty.least(), empty.greatest()),
-            (None, None, None, None)
-        );
+        assert_eq!((empty.quantile(50), empty.mean(), empty.min(), empty.max()), (None, None, None, None));
     }
 
     #[test]
-    fn a_histogram_comes_back_from_what_it_shows_and_from_nothing_else() {
-        let histogram = of([5, 5, 900, 1_000_000, u64::MAX]);
-        let restored =
-            |buckets: &[(u64, u32)]| Histogram::restored(buckets.to_vec(), histogram.sum(), (5, u64::MAX));
+    fn from_buckets_round_trips_and_rejects_inconsistent_input() {
+        let histogram = histogram_of([5, 5, 900, 1_000_000, u64::MAX]);
+        let restore = |buckets: &[(u64, u32)]| {
+            Histogram::from_buckets(buckets.to_vec(), histogram.sum(), (5, u64::MAX))
+        };
         let buckets: Vec<_> = histogram.buckets().collect();
-        assert_eq!(restored(&buckets), Some(histogram.clone()));
-        assert_eq!(Histogram::restored([], 0, (0, 0)), Some(Histogram::default()));
-        for wrong in [&buckets[1..], &buckets[..2], &[(5, 0)], &[(5, 1), (5, 1)], &[(900, 2)]] {
-            assert_eq!(restored(wrong), None, "{wrong:?}");
+        assert_eq!(restore(&buckets), Some(histogram.clone()));
+        assert_eq!(Histogram::from_buckets([], 0, (0, 0)), Some(Histogram::default()));
+        for invalid in [&buckets[1..], &buckets[..2], &[(5, 0)], &[(5, 1), (5, 1)], &[(900, 2)]] {
+            assert_eq!(restore(invalid), None, "{invalid:?}");
         }
     }
 
     #[test]
-    fn names_lead_back() {
+    fn measure_names_round_trip() {
         for measure in Measure::ALL {
             assert_eq!(Measure::from_name(measure.name()), Some(measure));
         }

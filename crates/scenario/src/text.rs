@@ -1,43 +1,46 @@
-//! Values as people read them in reports: times, rates and sets of nodes.
+//! Formats durations, clock rates and node sets for reports.
 
 use whitewater_check::types::{Nanos, NodeId};
 
-/// A virtual time as text: seconds with three decimals from one second on, otherwise milliseconds.
+#[doc(hidden)]
+pub use crate::compat::text::*;
+
+/// Formats a virtual duration: in milliseconds below one second, else in seconds to three decimals.
 #[must_use]
-pub fn span(time: Nanos) -> String {
+pub fn format_duration(time: Nanos) -> String {
     match time {
         1_000_000_000.. => format!("{}.{:03}s", time / 1_000_000_000, time / 1_000_000 % 1_000),
         _ => format!("{}.{:01}ms", time / 1_000_000, time / 100_000 % 10),
     }
 }
 
-/// The rate of a clock as text, from parts per million.
+/// Formats a clock rate that is given in parts per million.
 #[must_use]
-pub fn rate(ppm: u32) -> String {
+pub fn format_rate(ppm: u32) -> String {
     let text = format!("{}.{:06}", ppm / 1_000_000, ppm % 1_000_000);
     format!("{}x speed", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// The names of the nodes in a bit set.
+/// The names of the nodes in a bitmask, separated by spaces.
 #[must_use]
-pub fn names(nodes: u64) -> String {
-    let names: Vec<String> = nodes_of(nodes).map(|node| node.to_string()).collect();
+pub fn node_names(mask: u64) -> String {
+    let names: Vec<String> = nodes_in_mask(mask).map(|node| node.to_string()).collect();
     names.join(" ")
 }
 
-/// The nodes in a bit set.
-pub fn nodes_of(nodes: u64) -> impl Iterator<Item = NodeId> {
+/// Iterates over the nodes in a bitmask.
+pub fn nodes_in_mask(mask: u64) -> impl Iterator<Item = NodeId> {
     let all = (0..NodeId::MAX as u8).map(NodeId);
-    all.filter(move |node| nodes & node.bit() != 0)
+    all.filter(move |node| mask & node.bit() != 0)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::span;
+    use super::format_duration;
 
     #[test]
-    fn times_read_like_times() {
-        let spans = [0, 1_500_000, 999_999_999, 1_000_000_000, 61_234_567_890].map(span);
-        assert_eq!(spans, ["0.0ms", "1.5ms", "999.9ms", "1.000s", "61.234s"]);
+    fn durations_use_milliseconds_below_one_second() {
+        let formatted = [0, 1_500_000, 999_999_999, 1_000_000_000, 61_234_567_890].map(format_duration);
+        assert_eq!(formatted, ["0.0ms", "1.5ms", "999.9ms", "1.000s", "61.234s"]);
     }
 }

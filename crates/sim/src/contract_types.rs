@@ -1,4 +1,4 @@
-//! Types that a system and the world exchange in events and effects.
+//! Types that a system under test and the simulator exchange in events and effects.
 
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 
@@ -11,27 +11,27 @@ pub enum Timer {
     Interval,
 }
 
-/// A timer of a process, as a number: the election timer, the interval timer, and then those that the system numbers.
+/// Identifies a node's timer: 0 is the election timer, 1 the interval timer, the rest are custom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Alarm(pub u16);
+pub(crate) struct TimerId(pub u16);
 
-impl Alarm {
+impl TimerId {
     pub(crate) const ELECTION: Self = Self(0);
     pub(crate) const INTERVAL: Self = Self(1);
 
-    /// The timer that the system knows by this number.
-    pub(crate) fn numbered(id: u8) -> Self {
+    /// The custom timer with this system-defined ID.
+    pub(crate) fn custom(id: u8) -> Self {
         Self(u16::from(id) + 2)
     }
 
-    /// The number of a timer that the system numbers.
+    /// The system-defined ID, or `None` for a built-in timer.
     #[inline]
-    pub(crate) fn id(self) -> Option<u8> {
+    pub(crate) fn custom_id(self) -> Option<u8> {
         self.0.checked_sub(2).map(|id| id as u8)
     }
 }
 
-impl From<Timer> for Alarm {
+impl From<Timer> for TimerId {
     fn from(timer: Timer) -> Self {
         Self(timer as u16)
     }
@@ -91,20 +91,20 @@ pub struct TornRecord<'a> {
     pub suffix: Option<(Index, &'a [Entry])>,
 }
 
-/// Whether leaders may answer reads during a lease, without asking the others (thesis §6.4.1).
+/// Whether leaders may serve reads under a lease, without contacting a quorum (thesis §6.4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Leases {
     /// No node has leases.
     #[default]
     Off,
-    /// They may, and the clocks have kept to the bound that the option `lease_drift` states.
+    /// Leases are enabled, and clock drift has stayed within the option `lease_drift`.
     Sound,
-    /// They may, but the clocks have differed by more. Then a stale read is no mistake of the node.
+    /// Leases are enabled, but clock drift has exceeded the bound, so a stale read is not a bug.
     Outrun,
 }
 
-/// The start of every message of [`breach`].
-pub(crate) const BREACH: &str = "broke the simulator contract: ";
+/// The start of every message of [`contract_violation`].
+pub(crate) const CONTRACT_VIOLATION_PREFIX: &str = "broke the simulator contract: ";
 
 /// Fails the current step because the system under test requested an invalid effect.
 ///
@@ -112,6 +112,6 @@ pub(crate) const BREACH: &str = "broke the simulator contract: ";
 /// `String`, so that any handler of panics can print it.
 #[cold]
 #[inline(never)]
-pub(crate) fn breach(cause: std::fmt::Arguments<'_>) -> ! {
-    std::panic::resume_unwind(Box::new(format!("{BREACH}{cause}")))
+pub(crate) fn contract_violation(cause: std::fmt::Arguments<'_>) -> ! {
+    std::panic::resume_unwind(Box::new(format!("{CONTRACT_VIOLATION_PREFIX}{cause}")))
 }

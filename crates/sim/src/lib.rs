@@ -9,13 +9,13 @@
 //! | 2. Deliver it to a node, or queue it in the node's inbox | `world`, `node::process` |
 //! | 3. Collect the node's effects | [`replica`], [`effects`] |
 //! | 4. Update its disk, state machine and timers; reply to clients | `environment`, `node`, `clients` |
-//! | 5. Schedule or drop its messages | `environment::flight`, `net` |
+//! | 5. Schedule or drop its messages | `environment::node_messages`, `net` |
 //! | 6. Run the checkers and record the step | `world`, `environment::step`, `record` |
 //!
 //! | Other task | Module |
 //! |---|---|
 //! | Scripted and random fault injection | `world::faults` |
-//! | Administrative requests | `world::admin_requests`, [`administered`] |
+//! | Administrative requests | `world::admin_requests`, [`decode_admin_event`] |
 //! | Recovery and the liveness check | `world::liveness` |
 //! | Scenario conditions and expectations | `world::watch`, [`expectations`] |
 //! | Exhaustive schedule exploration | [`explore`] |
@@ -26,6 +26,7 @@
 //! See the `whitewater` crate for a guide to testing your own Raft.
 
 mod clients;
+mod compat;
 pub mod contract_types;
 mod environment;
 pub mod explore;
@@ -43,17 +44,19 @@ pub mod run;
 pub mod verdict;
 mod world;
 
-pub use crate::contract_types as words;
-pub use crate::record::actions as story;
-pub use crate::record::admin_requests as administered;
+pub use crate::record::actions;
+pub use crate::record::admin_requests;
 pub use crate::record::contents;
 pub use crate::record::decoded;
 pub use crate::record::trace;
 
 pub use replica::effects;
 pub use whitewater_scenario::{
-    chance, distribution, family, ladder, measure, plan, predicate, scenario, single, text,
+    distribution, draws, family, ladder, measure, per_node, plan, predicate, scenario, text,
 };
 pub use world::liveness::stall;
-pub use world::panic as culprit;
+pub use world::panic;
 pub use world::{expectations, scene};
+
+#[doc(hidden)]
+pub use crate::compat::root::*;

@@ -6,26 +6,26 @@
 use crate::environment::Environment;
 use crate::verdict::Verdict;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-use crate::world::scene::Spectator;
+use crate::world::scene::RunObserver;
 use std::hint::black_box;
 
 /// The number of events between two estimates.
-const INTERVAL: u64 = 1 << 12;
+const CHECK_INTERVAL: u64 = 1 << 12;
 
 /// A run that needs fewer bytes than this is not checked.
-const SMALL: u64 = 32 << 20;
+const UNCHECKED_BYTES: u64 = 32 << 20;
 
 /// The bytes that a run needs for each client operation, and for each entry in a log or a message.
-const OPERATION: u64 = 256;
-const ENTRY: u64 = 32;
+const BYTES_PER_OPERATION: u64 = 256;
+const BYTES_PER_ENTRY: u64 = 32;
 
 /// The bytes for each record of a trace, with the tables of the debugger or of an explanation.
-const INDEXED_RECORD: u64 = 128;
+const INDEXED_RECORD_BYTES: u64 = 128;
 
 /// The bytes for each record of a trace that is turned into text.
-const RENDERED_RECORD: u64 = 448;
+const RENDERED_RECORD_BYTES: u64 = 448;
 
-/// The start of the text of [`shortage`].
+/// The prefix of the message that [`out_of_memory_message`] returns.
 const OUT_OF_MEMORY: &str = "out of memory";
 
 /// Watches the memory of one run.
@@ -33,49 +33,50 @@ pub(crate) struct MemoryGuard {
     /// The number of events at which the next estimate is due.
     next_estimate: u64,
     /// The estimate up to which memory is known to suffice.
-    granted: u64,
+    verified_bytes: u64,
     /// The bytes for each record of the trace.
-    record: u64,
+    record_bytes: u64,
 }
 
 impl MemoryGuard {
-    pub(crate) fn new(spectator: Option<&dyn Spectator>) -> Self {
-        // Reports and exports want the contents. Without a spectator, the trace may be for printing.
-        let is_rendered = spectator.is_none_or(Spectator::wants_contents);
-        let record = if is_rendered { RENDERED_RECORD } else { INDEXED_RECORD };
-        Self { next_estimate: INTERVAL, granted: SMALL, record }
+    pub(crate) fn new(observer: Option<&dyn RunObserver>) -> Self {
+        // Reports and exports request the contents. Without an observer, the trace may be printed.
+        let is_rendered = observer.is_none_or(RunObserver::wants_contents);
+        let record_bytes = if is_rendered { RENDERED_RECORD_BYTES } else { INDEXED_RECORD_BYTES };
+        Self { next_estimate: CHECK_INTERVAL, verified_bytes: UNCHECKED_BYTES, record_bytes }
     }
 
     /// Returns true if the run must end now.
     #[inline]
     pub(crate) fn is_exhausted(&mut self, environment: &Environment) -> bool {
-        environment.tally.events >= self.next_estimate && !self.can_grow(environment)
+        environment.counters.events >= self.next_estimate && !self.can_grow(environment)
     }
 
     #[cold]
     fn can_grow(&mut self, environment: &Environment) -> bool {
-        self.next_estimate = environment.tally.events + INTERVAL;
+        self.next_estimate = environment.counters.events + CHECK_INTERVAL;
         let records = environment.trace.records().len() as u64;
-        let estimate =
-            operations(environment) * OPERATION + environment.entries * ENTRY + records * self.record;
-        if estimate <= self.granted {
+        let estimate = operation_count(environment) * BYTES_PER_OPERATION
+            + environment.stored_entries * BYTES_PER_ENTRY
+            + records * self.record_bytes;
+        if estimate <= self.verified_bytes {
             return true;
         }
-        self.granted = estimate + estimate / 8;
-        // Every table may double before the next check, which takes as much again.
-        can_allocate(self.granted)
+        self.verified_bytes = estimate + estimate / 8;
+        // Any table may double before the next check, which needs that much additional memory.
+        can_allocate(self.verified_bytes)
     }
 }
 
 /// Returns true if there is enough memory to turn the whole trace of this run into text.
 #[must_use]
 pub fn can_render(verdict: &Verdict) -> bool {
-    can_allocate(verdict.trace.len() as u64 * RENDERED_RECORD)
+    can_allocate(verdict.trace.len() as u64 * RENDERED_RECORD_BYTES)
 }
 
 /// Returns true if a run was ended for lack of memory. Another run of its seed may end at a different step.
 #[must_use]
-pub fn ran_out(verdict: &Verdict) -> bool {
+pub fn ran_out_of_memory(verdict: &Verdict) -> bool {
     verdict.unmet().any(|unmet| {
         unmet.kind() == ExpectationKind::Termination && unmet.measured.starts_with(OUT_OF_MEMORY)
     })
@@ -89,17 +90,17 @@ fn can_allocate(bytes: u64) -> bool {
     fits
 }
 
-/// Says how far a run came before its memory ran out.
-pub(crate) fn shortage(environment: &Environment) -> String {
+/// Describes how far a run got before it ran out of memory.
+pub(crate) fn out_of_memory_message(environment: &Environment) -> String {
     format!(
         "{OUT_OF_MEMORY} after {} ms of virtual time, {} steps and {} client operations; shorten `run_for` \
          or reduce the load",
         environment.now / 1_000_000,
         environment.steps,
-        operations(environment)
+        operation_count(environment)
     )
 }
 
-fn operations(environment: &Environment) -> u64 {
+fn operation_count(environment: &Environment) -> u64 {
     environment.checks.history().operations().len() as u64
 }

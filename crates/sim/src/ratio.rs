@@ -5,25 +5,26 @@
 
 use whitewater_check::types::Nanos;
 
-/// `time * by / per`, rounded down. If the result does not fit, the largest time.
+/// Multiplies `time` by the ratio, rounding down and saturating on overflow.
 #[inline]
-pub(crate) fn scaled(time: Nanos, by: u32, per: u32) -> Nanos {
-    ratio(time, by, per, 0)
+pub(crate) fn scaled(time: Nanos, numerator: u32, denominator: u32) -> Nanos {
+    mul_div(time, numerator, denominator, 0)
 }
 
-/// `time * by / per`, rounded up. If the result does not fit, the largest time.
+/// Multiplies `time` by the ratio, rounding up and saturating on overflow.
 #[inline]
-pub(crate) fn scaled_up(time: Nanos, by: u32, per: u32) -> Nanos {
-    ratio(time, by, per, per - 1)
+pub(crate) fn scaled_up(time: Nanos, numerator: u32, denominator: u32) -> Nanos {
+    mul_div(time, numerator, denominator, denominator - 1)
 }
 
-/// `(time * by + more) / per`, rounded down. If the result does not fit, the largest time.
+/// Multiplies, adds `bias`, then divides. Rounds down and saturates on overflow.
 #[inline(always)]
-fn ratio(time: Nanos, by: u32, per: u32, more: u32) -> Nanos {
-    match time.checked_mul(u64::from(by)).and_then(|product| product.checked_add(u64::from(more))) {
-        Some(product) => product / u64::from(per),
+fn mul_div(time: Nanos, numerator: u32, denominator: u32, bias: u32) -> Nanos {
+    match time.checked_mul(u64::from(numerator)).and_then(|product| product.checked_add(u64::from(bias))) {
+        Some(product) => product / u64::from(denominator),
         None => {
-            let wide = (u128::from(time) * u128::from(by) + u128::from(more)) / u128::from(per);
+            let wide =
+                (u128::from(time) * u128::from(numerator) + u128::from(bias)) / u128::from(denominator);
             wide.min(u128::from(Nanos::MAX)) as Nanos
         }
     }
@@ -39,17 +40,17 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn short_and_long_times_are_scaled_alike(time: u64, shift in 0_u32..64, by: u32, per in 1..=u32::MAX) {
+        fn scaled_matches_exact_128_bit_division(time: u64, shift in 0_u32..64, numerator: u32, denominator in 1..=u32::MAX) {
             let time = time >> shift;
-            let exact = u128::from(time) * u128::from(by) / u128::from(per);
-            prop_assert_eq!(u128::from(scaled(time, by, per)), exact.min(u128::from(u64::MAX)));
+            let exact = u128::from(time) * u128::from(numerator) / u128::from(denominator);
+            prop_assert_eq!(u128::from(scaled(time, numerator, denominator)), exact.min(u128::from(u64::MAX)));
         }
 
         #[test]
-        fn what_is_rounded_up_is_never_too_little(time: u64, shift in 0_u32..64, by: u32, per in 1..=u32::MAX) {
+        fn scaled_up_matches_exact_ceiling_division(time: u64, shift in 0_u32..64, numerator: u32, denominator in 1..=u32::MAX) {
             let time = time >> shift;
-            let exact = (u128::from(time) * u128::from(by)).div_ceil(u128::from(per));
-            prop_assert_eq!(u128::from(scaled_up(time, by, per)), exact.min(u128::from(u64::MAX)));
+            let exact = (u128::from(time) * u128::from(numerator)).div_ceil(u128::from(denominator));
+            prop_assert_eq!(u128::from(scaled_up(time, numerator, denominator)), exact.min(u128::from(u64::MAX)));
         }
     }
 }

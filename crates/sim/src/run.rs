@@ -1,20 +1,20 @@
 //! Runs a plan on a system and returns the verdict.
 
-use crate::environment::flight::MOST_IN_FLIGHT;
-use crate::environment::{Environment, MOST_ENTRIES};
-use crate::explore::{Bounds, Exploration, Explorer, Grain};
+use crate::environment::node_messages::MAX_IN_FLIGHT;
+use crate::environment::{Environment, MAX_ENTRIES};
+use crate::explore::{Bounds, Exploration, Explorer, Granularity};
 use crate::interleave::Interleaver;
-use crate::memory::{MemoryGuard, shortage};
+use crate::memory::{MemoryGuard, out_of_memory_message};
 use crate::net::payloads::Payloads;
-use crate::record::admin_requests::Orders;
+use crate::record::admin_requests::AdminCounts;
 use crate::record::trace::Keep;
 use crate::replica::{Message, System, Unsupported};
-use crate::verdict::{Settling, Verdict};
+use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
-use crate::world::expectations::never_ended;
+use crate::world::expectations::unmet_termination;
 use crate::world::failures::{Failures, expects_violation};
-use crate::world::liveness::storm::{message_storm, messages_fill_memory};
-use crate::world::scene::Spectator;
+use crate::world::liveness::storm::{describe_message_storm, messages_fill_memory};
+use crate::world::scene::RunObserver;
 use crate::world::systems::Systems;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -27,11 +27,14 @@ use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{Expect, Plan};
 
-/// A run is given up after `STORM` events, plus one for every 2^`STORM_BITS` nanoseconds of virtual time. These are
-/// about sixteen million events a second. Three nodes with as many requests as they can handle, over links without
-/// latency, have eight million.
-const STORM: u64 = 10_000_000;
-const STORM_BITS: u32 = 6;
+#[doc(hidden)]
+pub use crate::compat::run::*;
+
+/// A run is aborted after `BASE_EVENT_BUDGET` events, plus one per 2^`EVENT_BUDGET_SHIFT` nanoseconds of virtual time,
+/// or about 16 million per second. Three nodes at full load over zero-latency links produce 8
+/// million per second.
+const BASE_EVENT_BUDGET: u64 = 10_000_000;
+const EVENT_BUDGET_SHIFT: u32 = 6;
 
 /// How many client operations may wait for a response at once. Open-loop clients that send faster than the cluster
 /// responds reach this.
@@ -82,13 +85,13 @@ impl Default for Settings {
 
 /// Progress counters for a watchdog thread, which can cancel a run but not otherwise affect it.
 #[derive(Debug, Default)]
-pub struct Pulse {
+pub struct RunMonitor {
     runs: AtomicU64,
     events: AtomicU64,
-    left: AtomicBool,
+    cancelled: AtomicBool,
 }
 
-impl Pulse {
+impl RunMonitor {
     /// The number of events in the current run. If it stops increasing, a step has hung.
     #[must_use]
     pub fn events(&self) -> u64 {
@@ -103,18 +106,18 @@ impl Pulse {
 
     /// Cancels the run after its current event, and every later run after its first event. Discard the
     /// verdicts of cancelled runs.
-    pub fn leave(&self) {
-        self.left.store(true, Ordering::Relaxed);
+    pub fn cancel(&self) {
+        self.cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Returns true if `leave` was called.
+    /// Returns true if `cancel` was called.
     #[must_use]
-    pub fn is_left(&self) -> bool {
-        self.left.load(Ordering::Relaxed)
+    pub fn is_cancelled(&self) -> bool {
+        self.cancelled.load(Ordering::Relaxed)
     }
 
-    /// Sets how many events the run has had.
-    fn beat(&self, events: u64) {
+    /// Publishes the run's event count.
+    fn set_events(&self, events: u64) {
         self.events.store(events, Ordering::Relaxed);
     }
 }
@@ -135,8 +138,8 @@ pub trait Runner {
         self.run(plan.clone(), &Settings { max_events: 0, ..Settings::default() }).err()
     }
 
-    /// Like [`Runner::run`], but reports to a spectator, which may stop the run. In that case the verdict's
-    /// end-of-run results, such as expectations, are not valid. The default ignores the spectator.
+    /// Like [`Runner::run`], but reports to an observer, which may stop the run. In that case the
+    /// verdict's end-of-run results, such as expectations, are invalid. The default ignores the observer.
     ///
     /// # Errors
     ///
@@ -145,9 +148,9 @@ pub trait Runner {
         &mut self,
         plan: Plan,
         settings: &Settings,
-        spectator: Box<dyn Spectator>,
+        observer: Box<dyn RunObserver>,
     ) -> Result<Verdict, Unsupported> {
-        drop(spectator);
+        drop(observer);
         self.run(plan, settings)
     }
 
@@ -161,9 +164,9 @@ pub trait Runner {
         &self,
         plan: &Plan,
         bounds: Bounds,
-        grain: Grain,
+        granularity: Granularity,
     ) -> Result<Option<Box<dyn Explorer + '_>>, Unsupported> {
-        let _ = (plan, bounds, grain);
+        let _ = (plan, bounds, granularity);
         Ok(None)
     }
 
@@ -196,14 +199,14 @@ pub trait Runner {
     }
 
     /// Counts of the administrative requests in the last run. All zero by default.
-    fn orders(&self) -> Orders {
-        Orders::default()
+    fn orders(&self) -> AdminCounts {
+        AdminCounts::default()
     }
 
-    /// Reports progress to `pulse` and stops a run when `pulse` cancels it. The default does neither, so the
+    /// Reports progress to `monitor` and stops a run when `monitor` cancels it. The default does neither, so the
     /// runner appears hung to a watchdog.
-    fn show(&mut self, pulse: Arc<Pulse>) {
-        drop(pulse);
+    fn show(&mut self, monitor: Arc<RunMonitor>) {
+        drop(monitor);
     }
 
     /// See [`System::interleaver`].
@@ -214,8 +217,8 @@ pub trait Runner {
 
 /// The [`Runner`] for system `S`. Simulates one run at a time and reuses allocations between runs.
 pub struct Simulation<S: System> {
-    memory: Option<(Environment, Payloads<Message<S>>)>,
-    pulse: Option<Arc<Pulse>>,
+    allocations: Option<(Environment, Payloads<Message<S>>)>,
+    monitor: Option<Arc<RunMonitor>>,
     exemptions: Exemptions,
     causes: Vec<Cause>,
     exercised: Exercised,
@@ -230,8 +233,8 @@ impl<S: System> Simulation<S> {
     #[must_use]
     pub fn new() -> Self {
         Self {
-            memory: None,
-            pulse: None,
+            allocations: None,
+            monitor: None,
             exemptions: Exemptions::default(),
             causes: Vec::new(),
             exercised: Exercised::default(),
@@ -253,7 +256,7 @@ impl<S: System> Default for Simulation<S> {
 
 impl<S: System> Runner for Simulation<S> {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
-        self.attend(plan, settings, None)
+        self.simulate(plan, settings, None)
     }
 
     fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
@@ -264,18 +267,23 @@ impl<S: System> Runner for Simulation<S> {
         &mut self,
         plan: Plan,
         settings: &Settings,
-        spectator: Box<dyn Spectator>,
+        observer: Box<dyn RunObserver>,
     ) -> Result<Verdict, Unsupported> {
-        self.attend(plan, settings, Some(spectator))
+        self.simulate(plan, settings, Some(observer))
     }
 
     fn explorer(
         &self,
         plan: &Plan,
         bounds: Bounds,
-        grain: Grain,
+        granularity: Granularity,
     ) -> Result<Option<Box<dyn Explorer + '_>>, Unsupported> {
-        Ok(Some(Box::new(Exploration::<S>::new(plan, bounds, grain, self.exemptions.waived().collect())?)))
+        Ok(Some(Box::new(Exploration::<S>::new(
+            plan,
+            bounds,
+            granularity,
+            self.exemptions.waived().collect(),
+        )?)))
     }
 
     fn waives(&self) -> &'static [Property] {
@@ -298,12 +306,14 @@ impl<S: System> Runner for Simulation<S> {
         Some(self.exercised)
     }
 
-    fn orders(&self) -> Orders {
-        self.memory.as_ref().map_or_else(Orders::default, |(environment, _)| environment.tally.orders)
+    fn orders(&self) -> AdminCounts {
+        self.allocations
+            .as_ref()
+            .map_or_else(AdminCounts::default, |(environment, _)| environment.counters.admin_counts)
     }
 
-    fn show(&mut self, pulse: Arc<Pulse>) {
-        self.pulse = Some(pulse);
+    fn show(&mut self, monitor: Arc<RunMonitor>) {
+        self.monitor = Some(monitor);
     }
 
     fn interleaver(&self) -> Option<&'static dyn Interleaver> {
@@ -312,20 +322,20 @@ impl<S: System> Runner for Simulation<S> {
 }
 
 impl<S: System> Simulation<S> {
-    fn attend(
+    fn simulate(
         &mut self,
         plan: Plan,
         settings: &Settings,
-        spectator: Option<Box<dyn Spectator>>,
+        observer: Option<Box<dyn RunObserver>>,
     ) -> Result<Verdict, Unsupported> {
         self.causes.clear();
         let strict = expects_violation(&plan).then(|| self.exemptions.strict());
         let exemptions = strict.as_ref().unwrap_or(&self.exemptions);
         let systems = Systems::<S>::configure(&plan)?;
-        self.pulse.iter().for_each(|pulse| _ = pulse.runs.fetch_add(1, Ordering::Relaxed));
+        self.monitor.iter().for_each(|monitor| _ = monitor.runs.fetch_add(1, Ordering::Relaxed));
         let waits_for_marker = plan.waits_for_marker();
-        let mut world = World::new(systems, plan, self.memory.take());
-        world.environment.checked = settings.checks || waits_for_marker;
+        let mut world = World::new(systems, plan, self.allocations.take());
+        world.environment.checks_enabled = settings.checks || waits_for_marker;
         world.environment.checks.waive(S::waives());
         world.environment.checks.exempt(exemptions);
         // A scenario that demonstrates a later consequence of an early reply must be allowed to reach it.
@@ -335,62 +345,64 @@ impl<S: System> Simulation<S> {
             world.environment.checks.ignore_replies();
         }
         world.environment.trace.reset(settings.keep);
-        let wants_contents = spectator.as_ref().is_some_and(|spectator| spectator.wants_contents());
+        let wants_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
         world.environment.contents.reset(wants_contents && settings.keep == Keep::All);
-        if let Some(spectator) = &spectator {
-            world.environment.log = spectator.wants_log().then(Box::default);
-            world.environment.breakpoint = spectator.breakpoint().unwrap_or(world.environment.breakpoint);
+        if let Some(observer) = &observer {
+            world.environment.log = observer.wants_log().then(Box::default);
+            world.environment.breakpoint = observer.breakpoint().unwrap_or(world.environment.breakpoint);
         }
-        world.environment.story = settings.story.then(Box::default);
-        (world.ladder, world.spectator) = (settings.ladder.then(Vec::new), spectator);
-        let ended = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.pulse.as_deref())));
-        let panicked = match ended {
+        world.environment.action_log = settings.story.then(Box::default);
+        (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
+        let result = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.monitor.as_deref())));
+        let panicked = match result {
             // Without its trace, the run may fit. A failure would make the result depend on observing it.
-            Ok(Err(shortage)) if settings.keep == Keep::All => {
-                return Err(Unsupported(format!("the run is too long to record: {shortage}")));
+            Ok(Err(reason)) if settings.keep == Keep::All => {
+                return Err(Unsupported(format!("the run is too long to record: {reason}")));
             }
-            Ok(ended) => {
-                world.instant.endless = ended.err().or(world.instant.endless.take());
+            Ok(result) => {
+                world.livelock.diagnosis = result.err().or(world.livelock.diagnosis.take());
                 None
             }
-            Err(panic) => Some(world.panicked(panic)),
+            Err(panic) => Some(world.panic_finding(panic)),
         };
         let (verdict, causes) = world.verdict(panicked, settings, exemptions);
         (self.causes, self.exercised) = (causes, world.environment.checks.exercised());
-        if verdict.settling == Settling::Settled {
+        if verdict.settling == RecoveryOutcome::Settled {
             self.exercised.insert(Check::Recovery);
         }
-        world.show_end();
-        self.memory = Some((world.environment, world.payloads));
+        world.notify_observer_of_end();
+        self.allocations = Some((world.environment, world.payloads));
         Ok(verdict)
     }
 }
 
-/// Returns true if these findings end a run. There is at least one finding.
+/// Returns true if these violations end the run. `findings` must not be empty.
 #[cold]
 fn ends_run(findings: &Findings, settings: &Settings) -> bool {
-    let violated = |property| findings.early().iter().any(|early| early.finding.property == property);
-    let ends = findings.outcome().is_some() || settings.stop_early;
-    !settings.goes_on && (ends || settings.until.is_some_and(violated))
+    let violated = |property| findings.early().iter().any(|invariant| invariant.finding.property == property);
+    let should_stop = findings.outcome().is_some() || settings.stop_early;
+    !settings.goes_on && (should_stop || settings.until.is_some_and(violated))
 }
 
 impl<S: System> World<S> {
     /// Returns an error with a description if memory runs out.
-    fn run(&mut self, settings: &Settings, pulse: Option<&Pulse>) -> Result<(), String> {
-        let mut memory = MemoryGuard::new(self.spectator.as_deref());
+    fn run(&mut self, settings: &Settings, monitor: Option<&RunMonitor>) -> Result<(), String> {
+        let mut memory_guard = MemoryGuard::new(self.observer.as_deref());
         self.start();
         while !self.is_over(settings) && self.advance() {
-            if memory.is_exhausted(&self.environment) {
-                return Err(shortage(&self.environment));
+            if memory_guard.is_exhausted(&self.environment) {
+                return Err(out_of_memory_message(&self.environment));
             }
-            if let Some(pulse) = pulse {
-                pulse.beat(self.environment.tally.events);
-                if pulse.is_left() {
+            if let Some(monitor) = monitor {
+                monitor.set_events(self.environment.counters.events);
+                if monitor.is_cancelled() {
                     return Ok(());
                 }
             }
         }
-        if (self.settle.is_some() || self.is_told) && self.environment.checks.findings().outcome().is_none() {
+        if (self.recovery.is_some() || self.faults_ended)
+            && self.environment.checks.findings().outcome().is_none()
+        {
             self.audit();
         }
         Ok(())
@@ -399,62 +411,63 @@ impl<S: System> World<S> {
     fn is_over(&mut self, settings: &Settings) -> bool {
         let findings = self.environment.checks.findings();
         !findings.is_empty() && ends_run(findings, settings)
-            || self.left
-            || self.is_too_much(settings)
-            || self.environment.steps >= self.instant.next_look && self.is_endless()
-            || self.settled()
+            || self.stop_requested
+            || self.exceeds_limits(settings)
+            || self.environment.steps >= self.livelock.next_check && self.detect_livelock()
+            || self.is_finished()
     }
 
-    /// Returns true if the run has reached a limit. A system that answers every message with two never ends, and would
-    /// take all memory long before the virtual time is over.
-    fn is_too_much(&self, settings: &Settings) -> bool {
-        let Environment { tally, messages, entries, .. } = &self.environment;
-        tally.events >= settings.max_events
-            || tally.events >= self.storm()
-            || messages.in_use() > MOST_IN_FLIGHT
-            || *entries > MOST_ENTRIES
-            || self.environment.clients.waiting() > MAX_PENDING
+    /// Returns true if the run has exceeded a resource limit. A system that answers every message with
+    /// two would otherwise exhaust memory long before the virtual time is over.
+    fn exceeds_limits(&self, settings: &Settings) -> bool {
+        let Environment { counters, messages, stored_entries: entries, .. } = &self.environment;
+        counters.events >= settings.max_events
+            || counters.events >= self.event_budget()
+            || messages.in_use() > MAX_IN_FLIGHT
+            || *entries > MAX_ENTRIES
+            || self.environment.clients.pending_count() > MAX_PENDING
     }
 
-    /// How many events are too many at the current virtual time.
-    fn storm(&self) -> u64 {
-        STORM + (self.environment.now >> STORM_BITS)
+    /// The maximum number of events at the current virtual time.
+    fn event_budget(&self) -> u64 {
+        BASE_EVENT_BUDGET + (self.environment.now >> EVENT_BUDGET_SHIFT)
     }
 
-    /// Which limit the run has reached, if any.
-    fn exceeded(&self, settings: &Settings) -> Option<String> {
-        let Environment { tally, messages, .. } = &self.environment;
-        let too_much = self.is_too_much(settings).then(|| {
-            let (limit, is_storm) = if tally.events >= settings.max_events {
+    /// Describes the limit that the run has exceeded, if any.
+    fn exceeded_limit(&self, settings: &Settings) -> Option<String> {
+        let Environment { counters, messages, .. } = &self.environment;
+        let limit_message = self.exceeds_limits(settings).then(|| {
+            let (limit, is_storm) = if counters.events >= settings.max_events {
                 (format!("still running after {} events", settings.max_events), false)
-            } else if tally.events >= self.storm() {
-                let limit = format!("{} events within {} ms", tally.events, self.environment.now / 1_000_000);
+            } else if counters.events >= self.event_budget() {
+                let limit =
+                    format!("{} events within {} ms", counters.events, self.environment.now / 1_000_000);
                 // Timers can cause this too. A high sequence number shows that a link is responsible.
-                let share = tally.events / u64::from(self.plan.nodes).pow(2) / 2;
-                (limit, messages.occupied().any(|message| u64::from(message.number) > share))
-            } else if self.environment.clients.waiting() > MAX_PENDING {
+                let link_threshold = counters.events / u64::from(self.plan.nodes).pow(2) / 2;
+                (limit, messages.occupied().any(|message| u64::from(message.sequence) > link_threshold))
+            } else if self.environment.clients.pending_count() > MAX_PENDING {
                 (format!("more than {MAX_PENDING} client operations are pending; reduce the load"), false)
-            } else if messages.in_use() > MOST_IN_FLIGHT {
-                (format!("more than {MOST_IN_FLIGHT} messages in flight"), true)
+            } else if messages.in_use() > MAX_IN_FLIGHT {
+                (format!("more than {MAX_IN_FLIGHT} messages in flight"), true)
             } else {
-                let limit = format!("more than {MOST_ENTRIES} entries in logs and messages");
+                let limit = format!("more than {MAX_ENTRIES} entries in logs and messages");
                 (limit, messages_fill_memory(&self.environment))
             };
-            if is_storm { message_storm(&self.environment, &limit) } else { limit }
+            if is_storm { describe_message_storm(&self.environment, &limit) } else { limit }
         });
-        self.instant.endless.clone().or(too_much)
+        self.livelock.diagnosis.clone().or(limit_message)
     }
 
-    /// Compares the whole state of all nodes in the slow, obvious way.
+    /// Runs the slow, exhaustive checks over the full state of all running nodes.
     pub(crate) fn audit(&mut self) {
-        if !self.environment.checked {
+        if !self.environment.checks_enabled {
             return;
         }
         let live: Vec<_> = self
             .nodes()
             .filter_map(|node| self.replicas[node.slot()].as_ref().map(|replica| (node, replica)))
             .collect();
-        let at = self.environment.at(self.acting);
+        let at = self.environment.at(self.current_node);
         self.environment.checks.audit(at, &live);
     }
 
@@ -464,55 +477,57 @@ impl<S: System> World<S> {
         settings: &Settings,
         exemptions: &Exemptions,
     ) -> (Verdict, Vec<Cause>) {
-        self.trace_no_sample();
-        self.discount_probes();
+        self.stop_livelock_sampling();
+        self.restore_admin_counts();
         panicked.iter().for_each(|finding| self.environment.checks.report(finding.clone()));
         // An undecided answer follows a Log Order violation. If that is exempt, nothing else fails the run.
         let checks = &self.environment.checks;
-        let is_open = checks.is_history_undecided() && checks.findings().of(Property::LogOrder).is_none();
-        let judges = (settings.judge || is_open) && !exemptions.waives(Property::Linearizability);
-        let judged = if judges { self.judge() } else { None };
-        let exceeded = self.exceeded(settings);
-        let Failures { violation, stalled, mut expected, causes } =
+        let is_undecided =
+            checks.is_history_undecided() && checks.findings().of(Property::LogOrder).is_none();
+        let run_search = (settings.judge || is_undecided) && !exemptions.waives(Property::Linearizability);
+        let search_result = if run_search { self.check_linearizability() } else { None };
+        let exceeded = self.exceeded_limit(settings);
+        let Failures { violation, stalled, mut expectations, causes } =
             self.failures(panicked, exceeded.is_none(), exemptions);
         // A run that has failed already does not count as undecided.
         // Neither does one whose known Log Order violation made the search necessary.
         let is_known = causes.iter().any(|cause| cause.property() == Property::LogOrder);
-        let has_failed =
-            is_known || exceeded.is_some() || expected.iter().any(|one| !one.held && !one.over_seeds);
-        expected.extend(judged.filter(|judged| judged.held || !has_failed));
-        expected.extend(exceeded.map(never_ended));
+        let has_failed = is_known
+            || exceeded.is_some()
+            || expectations.iter().any(|expectation| !expectation.held && !expectation.over_seeds);
+        expectations.extend(search_result.filter(|search_result| search_result.held || !has_failed));
+        expectations.extend(exceeded.map(unmet_termination));
         let environment = &self.environment;
         let findings = environment.checks.findings();
         let unobserved = |property: &Property| {
-            let checked = !matches!(property, Property::Progress | Property::Panicked);
-            checked && !environment.checks.observed(*property)
+            let is_checkable = !matches!(property, Property::Progress | Property::Panicked);
+            is_checkable && !environment.checks.observed(*property)
         };
         let verdict = Verdict {
             scenario: self.plan.name.clone(),
             seed: self.plan.seed,
-            system: self.systems.of(NodeId(0)).title().unwrap_or_else(|| self.plan.system.name.clone()),
+            system: self.systems.for_node(NodeId(0)).title().unwrap_or_else(|| self.plan.system.name.clone()),
             bug: self.plan.system.bug.clone(),
             nodes: self.plan.nodes,
             steps: environment.steps,
-            events: environment.tally.events,
+            events: environment.counters.events,
             time: environment.now,
             digest: environment.digest.value(),
-            ladder: self.ladder.take().unwrap_or_default(),
-            faults: environment.tally.faults,
-            families: environment.tally.families,
-            commits: environment.tally.commits,
+            ladder: self.step_digests.take().unwrap_or_default(),
+            faults: environment.counters.faults,
+            families: environment.counters.faults_by_kind,
+            commits: environment.counters.commits,
             violation,
             early: findings.early().to_vec(),
-            expected,
+            expected: expectations,
             not_observed: Property::ALL.into_iter().filter(unobserved).collect(),
             markers: *environment.checks.markers(),
             measures: self.measures(),
-            settling: self.settling(),
+            settling: self.recovery_outcome(),
             stalled,
             history: settings.history.then(|| environment.checks.history().clone()),
             drawn: std::mem::take(&mut self.plan.drawn),
-            story: self.environment.story.take(),
+            story: self.environment.action_log.take(),
             trace: self.environment.trace.records().to_vec(),
         };
         (verdict, causes)

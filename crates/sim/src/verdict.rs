@@ -2,12 +2,12 @@
 
 pub(crate) mod kind;
 
-pub use whitewater_scenario::ladder::Rung;
+pub use whitewater_scenario::ladder::StepDigest;
 
-use crate::record::actions::Story;
+use crate::record::actions::ActionLog;
 use crate::record::trace::Record;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-use whitewater_check::finding::{Early, Finding};
+use whitewater_check::finding::{Finding, InvariantViolation};
 use whitewater_check::history::History;
 use whitewater_check::markers::Markers;
 use whitewater_check::property::Property;
@@ -15,6 +15,9 @@ use whitewater_check::types::Nanos;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
+
+#[doc(hidden)]
+pub use crate::compat::verdict::*;
 
 /// The result of one run: of one scenario and one seed on one system.
 #[derive(Clone, Debug)]
@@ -38,72 +41,71 @@ pub struct Verdict {
     /// The digest over every event and its outcome.
     pub digest: u64,
     /// The digest after each step, in the order in which the steps ended. Empty unless the settings ask for it.
-    pub ladder: Vec<Rung>,
-    /// How many faults were done to the cluster.
+    pub ladder: Vec<StepDigest>,
+    /// How many faults were injected.
     pub faults: u32,
     /// How many faults of each kind there were, in the order of [`Family::ALL`].
     pub families: [u32; Family::COUNT],
     /// How many client commands were applied.
     pub commits: u64,
-    /// The outcome property that was violated, if any. Such a violation ends the run, unless the settings say
-    /// otherwise.
+    /// The safety violation, if any. It ends the run, unless the settings say otherwise.
     pub violation: Option<Finding>,
-    /// The early properties that were violated, each with its first finding.
-    pub early: Vec<Early>,
-    /// The expectations of the scenario, in its order, and then those that every run has.
-    pub expected: Vec<Measured>,
+    /// The protocol invariants that were violated, each with its first violation.
+    pub early: Vec<InvariantViolation>,
+    /// The expectation results: the scenario's, in order, then the built-in ones.
+    pub expected: Vec<ExpectationResult>,
     /// The properties that could not be checked on this system, or that are waived.
     pub not_observed: Vec<Property>,
     /// How often each marker occurred.
     pub markers: Markers,
     /// The measures that the scenario asks for, with their values.
     pub measures: Vec<(Measure, Histogram)>,
-    /// How the settle phase ended.
-    pub settling: Settling,
-    /// The finding that the cluster stalled in the settle phase, if it did.
+    /// The outcome of the recovery phase.
+    pub settling: RecoveryOutcome,
+    /// The liveness violation, if the cluster stalled in the recovery phase.
     pub stalled: Option<Finding>,
-    /// What the clients asked for and were answered, if the settings ask for it.
+    /// The client history, if the settings request it.
     pub history: Option<History>,
     /// The values that were drawn for this seed, each with its path in the scenario.
     pub drawn: Vec<(String, String)>,
-    /// What happened, as acts, if the settings ask for it.
-    pub story: Option<Box<Story>>,
-    /// The trace, as far as the settings ask for it.
+    /// The action log, if the settings request it.
+    pub story: Option<Box<ActionLog>>,
+    /// The trace, if the settings request it.
     pub trace: Vec<Record>,
 }
 
-/// How the settle phase ended.
+/// The outcome of the recovery phase, which checks liveness after faults end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Settling {
+pub enum RecoveryOutcome {
     /// The run ended before the phase, or during it.
     NotReached,
-    /// The cluster settled: a new request was answered, and the live nodes agree.
+    /// The cluster recovered: a new request was answered, and the live nodes agree.
     Settled,
-    /// The cluster did not settle, and no injected fault accounts for that.
+    /// The cluster did not recover, and no injected fault accounts for that.
     Stalled,
-    /// The cluster did not settle, and an injected fault excuses it. [`Verdict::excuse`] gives the reason.
+    /// The check was skipped: an injected fault prevents recovery. [`Verdict::liveness_skip_reason`] gives the reason.
     Impossible,
 }
 
-/// An expectation, and what was measured for it.
+/// The result of evaluating one expectation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Measured {
+pub struct ExpectationResult {
     /// The key of the expectation. Capsules and campaign folders store it, so it never changes. Print
-    /// [`Measured::sentence`] or [`Measured::title_of`] instead.
+    /// [`ExpectationResult::sentence`] or [`ExpectationResult::title_of`] instead.
     pub what: String,
     /// What was measured.
     pub measured: String,
     /// Whether the expectation was met.
     pub held: bool,
-    /// Whether the expectation is judged over all seeds of a campaign, and not over this run alone.
+    /// Whether the expectation is evaluated over all seeds of a campaign rather than this run alone.
     pub over_seeds: bool,
 }
 
-impl Measured {
-    /// The expectation `what` as reports print it, for example `cluster recovers after faults end`.
+impl ExpectationResult {
+    /// The expectation `key` as reports print it, for example `cluster recovers after faults end`.
     #[must_use]
-    pub fn title_of(what: &str) -> &str {
-        match ExpectationKind::of(what) {
+    pub fn title_of(key: &str) -> &str {
+        match ExpectationKind::of(key) {
             ExpectationKind::Recovery => "cluster recovers after faults end",
             ExpectationKind::RecoverySkipped => "liveness check skipped",
             ExpectationKind::ProbeOmitted => "liveness probe omitted",
@@ -115,24 +117,24 @@ impl Measured {
             | ExpectationKind::CommittedAtLeast(_)
             | ExpectationKind::Condition(..)
             | ExpectationKind::Percentile(..)
-            | ExpectationKind::Other(_) => what,
+            | ExpectationKind::Other(_) => key,
         }
     }
 
     /// The expectation and its result as one sentence, for example `no leader was elected within 1.000s`.
     #[must_use]
     pub fn sentence(&self) -> String {
-        let Self { what, measured, .. } = self;
+        let Self { what: key, measured, .. } = self;
         if self.held {
-            return format!("{}: {measured}", Self::title_of(what));
+            return format!("{}: {measured}", Self::title_of(key));
         }
-        let found = measured.strip_prefix("no: ").unwrap_or("it was false");
+        let actual = measured.strip_prefix("no: ").unwrap_or("it was false");
         match self.kind() {
             // Older campaign folders store only the end of the sentence.
             ExpectationKind::Recovery | ExpectationKind::SearchFinishes
                 if measured.starts_with("not within") =>
             {
-                format!("{}: {measured}", Self::title_of(what))
+                format!("{}: {measured}", Self::title_of(key))
             }
             // The measured text of these is a complete sentence.
             ExpectationKind::Recovery | ExpectationKind::SearchFinishes | ExpectationKind::TimelineRuns => {
@@ -151,10 +153,10 @@ impl Measured {
                 format!("too few client commands committed: {measured}, expected at least {min}")
             }
             ExpectationKind::Condition(Quantifier::Finally, predicate) => {
-                format!("expected `{predicate}` at the end of the run, but {found}")
+                format!("expected `{predicate}` at the end of the run, but {actual}")
             }
             ExpectationKind::Condition(Quantifier::BeforeRecovery, predicate) => {
-                format!("expected `{predicate}` before the recovery check, but {found}")
+                format!("expected `{predicate}` before the recovery check, but {actual}")
             }
             ExpectationKind::Condition(Quantifier::Sometimes, predicate) => {
                 format!("expected `{predicate}` at some point, but it was never true")
@@ -166,7 +168,7 @@ impl Measured {
             | ExpectationKind::Percentile(..)
             | ExpectationKind::RecoverySkipped
             | ExpectationKind::ProbeOmitted
-            | ExpectationKind::Other(_) => format!("expected {what}, measured {measured}"),
+            | ExpectationKind::Other(_) => format!("expected {key}, measured {measured}"),
         }
     }
 }
@@ -174,7 +176,7 @@ impl Measured {
 /// The outcome of a single run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
-    /// Everything held; a violation that was expected counts as held.
+    /// The run passed. An expected violation counts as a pass.
     Held,
     /// An expectation was not met.
     Unmet,
@@ -183,24 +185,24 @@ pub enum Outcome {
 }
 
 impl Verdict {
-    /// The outcome of this run. Expectations over many seeds do not count here, because the campaign judges them.
+    /// The outcome of this run. Expectations over many seeds are left to the campaign.
     #[must_use]
     pub fn outcome(&self) -> Outcome {
-        let found = self.found().any(|finding| !self.is_expected(finding.property));
+        let has_violation = self.violations().any(|finding| !self.is_expected(finding.property));
         let unmet = self.unmet().next().is_some();
-        match (found, unmet) {
+        match (has_violation, unmet) {
             (true, _) => Outcome::Violated,
             (false, true) => Outcome::Unmet,
             (false, false) => Outcome::Held,
         }
     }
 
-    /// Why the cluster did not have to settle, if the run ended as [`Settling::Impossible`].
+    /// Why the liveness check was skipped, if the run ended as [`RecoveryOutcome::Impossible`].
     #[must_use]
-    pub fn excuse(&self) -> Option<&str> {
-        let excused =
+    pub fn liveness_skip_reason(&self) -> Option<&str> {
+        let skipped =
             self.expected.iter().find(|expected| expected.kind() == ExpectationKind::RecoverySkipped)?;
-        Some(&excused.measured)
+        Some(&skipped.measured)
     }
 
     /// What the run left unfinished, if the probe that would repeat it could not run.
@@ -212,48 +214,51 @@ impl Verdict {
     }
 
     /// The expectations that this run did not meet.
-    pub fn unmet(&self) -> impl Iterator<Item = &Measured> {
+    pub fn unmet(&self) -> impl Iterator<Item = &ExpectationResult> {
         self.expected.iter().filter(|expected| !expected.held && !expected.over_seeds)
     }
 
-    /// The expectations that this run did not meet, without the one that says that the cluster settles.
-    pub fn unmet_but_stall(&self) -> impl Iterator<Item = &Measured> {
-        let is_stall = |one: &Measured| {
+    /// The unmet expectations, excluding the one that reports a liveness stall.
+    pub fn unmet_except_stall(&self) -> impl Iterator<Item = &ExpectationResult> {
+        let is_stall = |expectation: &ExpectationResult| {
             let mut facts = self.stalled.iter().flat_map(|stalled| &stalled.facts);
-            facts.any(|fact| fact.text == one.measured)
+            facts.any(|fact| fact.text == expectation.measured)
         };
-        self.unmet().filter(move |one| !is_stall(one))
+        self.unmet().filter(move |expectation| !is_stall(expectation))
     }
 
-    /// Returns true if the scenario expects a violation. If that violation occurs, early findings before it are
-    /// expected, too.
+    /// Returns true if the scenario expects a violation. If it occurs, protocol invariant violations
+    /// before it count as expected too.
     #[must_use]
     pub fn expects_violation(&self) -> bool {
         self.expected.iter().any(|expected| matches!(expected.kind(), ExpectationKind::Violation(_)))
     }
 
-    /// Every finding: the violation first, then the early ones.
-    pub fn found(&self) -> impl Iterator<Item = &Finding> {
-        self.violation.iter().chain(self.early.iter().map(|early| &early.finding))
+    /// All violations: the safety violation first, then those of protocol invariants.
+    pub fn violations(&self) -> impl Iterator<Item = &Finding> {
+        self.violation.iter().chain(self.early.iter().map(|invariant| &invariant.finding))
     }
 
-    /// Every finding, and last the stall of the settle phase, if there was one.
+    /// All violations, followed by the liveness stall, if there was one.
     pub fn failures(&self) -> impl Iterator<Item = &Finding> {
-        self.found().chain(&self.stalled)
+        self.violations().chain(&self.stalled)
     }
 
-    /// The first finding of this property. A stall counts as a finding.
+    /// The first violation of this property, including a liveness stall.
     #[must_use]
-    pub fn found_of(&self, property: Property) -> Option<&Finding> {
+    pub fn failure_of(&self, property: Property) -> Option<&Finding> {
         self.failures().find(|finding| finding.property == property)
     }
 
     fn is_expected(&self, property: Property) -> bool {
-        let named = |expected: &Measured| expected.kind() == ExpectationKind::Violation(property.name());
-        let came =
-            |expected: &Measured| expected.held && matches!(expected.kind(), ExpectationKind::Violation(_));
-        let early = self.early.iter().any(|early| early.finding.property == property);
-        self.expected.iter().any(named) || early && self.expected.iter().any(came)
+        let expects_property =
+            |expected: &ExpectationResult| expected.kind() == ExpectationKind::Violation(property.name());
+        let expected_violation_occurred = |expected: &ExpectationResult| {
+            expected.held && matches!(expected.kind(), ExpectationKind::Violation(_))
+        };
+        let is_invariant = self.early.iter().any(|is_invariant| is_invariant.finding.property == property);
+        self.expected.iter().any(expects_property)
+            || is_invariant && self.expected.iter().any(expected_violation_occurred)
     }
 }
 

@@ -1,26 +1,26 @@
-//! What a system says arrives as it was said, however it was sent: word for word, once or twice, or not at all.
+//! Messages arrive unmodified, whether they are delivered once or duplicated, and however they were sent.
 //!
-//! The first of three nodes sends a longer and longer message every 10 ms, by turns one that it has at hand and one
-//! that is written where it travels. Whoever hears another message than was sent panics, which is a finding.
+//! Every 10 ms, n1 sends a longer message, alternating between `send` and the in-place `send_with`.
+//! A node that receives a corrupted message panics, which the simulator reports as a violation.
 
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe};
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_scenario::scenario::Scenario;
+use whitewater_sim::contract_types::{HardState, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::trace::{Keep, What};
+use whitewater_sim::trace::{Keep, RecordKind};
 use whitewater_sim::verdict::Verdict;
-use whitewater_sim::words::{HardState, Timer};
 
-struct Growing;
+struct GrowingMessages;
 
 struct Node {
     sent: usize,
 }
 
-impl System for Growing {
+impl System for GrowingMessages {
     type Replica = Node;
 
     fn configure(_: &SystemConfig) -> Result<Self, Unsupported> {
@@ -35,8 +35,8 @@ impl System for Growing {
     }
 }
 
-/// The n-th message: n times n.
-fn message(nth: usize) -> Vec<u8> {
+/// The nth message: n bytes, each with the value n.
+fn nth_message(nth: usize) -> Vec<u8> {
     vec![nth as u8; nth]
 }
 
@@ -47,24 +47,24 @@ impl Replica for Node {
         match event {
             Event::Timer(Timer::Interval) => {
                 self.sent += 1;
-                let said = message(self.sent);
+                let payload = nth_message(self.sent);
                 if self.sent.is_multiple_of(2) {
-                    effects.send(NodeId(1), &said);
+                    effects.send(NodeId(1), &payload);
                 } else {
-                    effects.send_with(NodeId(1), &Self::describe(&said), |room| {
-                        room.clear();
-                        room.extend(&said);
+                    effects.send_with(NodeId(1), &Self::describe(&payload), |buffer| {
+                        buffer.clear();
+                        buffer.extend(&payload);
                     });
                 }
-                // What comes after a sync waits for it, messages too.
+                // Effects after a sync wait for it, including messages.
                 effects.sync();
-                effects.send_with(NodeId(2), &Self::describe(&said), |room| said.clone_into(room));
+                effects.send_with(NodeId(2), &Self::describe(&payload), |buffer| payload.clone_into(buffer));
                 effects.set_interval_timer(10_000_000);
             }
-            // What was heard is written down, as a term, for the trace to tell.
-            Event::Message { message: heard, .. } => {
-                assert_eq!(*heard, message(heard.len()));
-                effects.write(Some(HardState { term: heard.len() as u64, vote: None }), None);
+            // Persist the received length as a term, so that it appears in the trace.
+            Event::Message { message: received, .. } => {
+                assert_eq!(*received, nth_message(received.len()));
+                effects.write(Some(HardState { term: received.len() as u64, vote: None }), None);
             }
             Event::Timer(Timer::Election) | Event::Request { .. } | Event::Durable(_) | Event::DiskFailed => {
             }
@@ -88,7 +88,7 @@ impl Observe for Node {
     fn seen(&mut self) {}
 }
 
-/// A second on this network.
+/// Runs for one second with these network settings.
 fn run(network: &str) -> Verdict {
     let text = format!(
         r#"{{ "version": 1, "name": "say", "about": "One node speaks.", "nodes": 3, "run_for": "1s",
@@ -96,44 +96,47 @@ fn run(network: &str) -> Verdict {
     );
     let plan = Scenario::parse("say.json", &text).expect("it is a scenario").plan(1);
     let settings = Settings { keep: Keep::All, ..Settings::default() };
-    Simulation::<Growing>::new().run(plan, &settings).expect("the system has all options")
+    Simulation::<GrowingMessages>::new().run(plan, &settings).expect("the system has all options")
 }
 
-/// The lengths of the messages that have reached a node, in the order in which they did: it has heard what their
-/// briefs had said.
-fn heard(verdict: &Verdict, node: u8) -> Vec<u32> {
-    let told = |what: What| {
-        verdict.trace.iter().filter(move |record| record.node == NodeId(node) && record.what == what)
+/// The lengths of the messages that a node received, in order. Also checks that each matches the
+/// length in its `MessageInfo`.
+fn received_lengths(verdict: &Verdict, node: u8) -> Vec<u32> {
+    let records_of = |kind: RecordKind| {
+        verdict.trace.iter().filter(move |record| record.node == NodeId(node) && record.what == kind)
     };
-    let lengths: Vec<u32> = told(What::Received(Kind::Other)).map(|record| record.a).collect();
-    assert!(told(What::Wrote).map(|record| record.term).eq(lengths.iter().copied()), "{lengths:?}");
+    let lengths: Vec<u32> = records_of(RecordKind::Received(Kind::Other)).map(|record| record.a).collect();
+    assert!(
+        records_of(RecordKind::Wrote).map(|record| record.term).eq(lengths.iter().copied()),
+        "{lengths:?}"
+    );
     lengths
 }
 
 #[test]
-fn every_message_says_what_was_sent() {
+fn messages_arrive_unmodified_and_in_order() {
     let verdict = run(r#""latency": "35ms""#);
     assert_eq!(verdict.violation, None);
     for node in [1, 2] {
-        let heard = heard(&verdict, node);
-        assert!(heard.len() > 80 && heard.iter().copied().eq(1..=heard.len() as u32), "{heard:?}");
+        let lengths = received_lengths(&verdict, node);
+        assert!(lengths.len() > 80 && lengths.iter().copied().eq(1..=lengths.len() as u32), "{lengths:?}");
     }
 }
 
 #[test]
-fn a_second_copy_says_the_same() {
+fn duplicated_message_matches_the_original() {
     let verdict = run(r#""latency": { "uniform": ["1ms", "90ms"] }, "duplicate": 1.0"#);
     assert_eq!(verdict.violation, None);
     for node in [1, 2] {
-        let mut heard = heard(&verdict, node);
-        heard.sort_unstable();
-        let twice = heard.chunks(2).filter(|pair| pair[0] == *pair.last().unwrap_or(&0)).count();
-        assert!(heard.len() > 150 && twice > 60, "{heard:?}");
+        let mut lengths = received_lengths(&verdict, node);
+        lengths.sort_unstable();
+        let duplicates = lengths.chunks(2).filter(|pair| pair[0] == *pair.last().unwrap_or(&0)).count();
+        assert!(lengths.len() > 150 && duplicates > 60, "{lengths:?}");
     }
 }
 
 #[test]
-fn what_is_lost_is_not_heard() {
+fn lost_messages_are_not_delivered() {
     let verdict = run(r#""latency": "5ms", "loss": 1.0"#);
-    assert_eq!((&verdict.violation, heard(&verdict, 1)), (&None, vec![]));
+    assert_eq!((&verdict.violation, received_lengths(&verdict, 1)), (&None, vec![]));
 }

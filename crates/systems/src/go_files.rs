@@ -1,9 +1,9 @@
 //! The files that `whitewater new --language go` writes, as `(path, contents)`.
 
-/// The client, the package for goroutines, and its build command.
+/// The Go client library, its goroutine package and its build tool.
 pub const CLIENT: &[(&str, &str)] = whitewater_clients::internal::GO_CLIENT;
 
-/// A Raft with goroutines, and its adapter.
+/// A goroutine-based starter Raft and its adapter.
 pub const STARTER: &[(&str, &str)] = whitewater_clients::internal::GO_STARTER;
 
 /// The kit for MIT 6.5840.

@@ -4,6 +4,7 @@
 //! timers and state machine. [`bugs`] lists the bugs that can be planted in the built-in Raft.
 
 mod adapters;
+mod compat;
 #[doc(hidden)]
 pub mod go_files;
 #[cfg(not(target_family = "wasm"))]
@@ -32,9 +33,12 @@ pub use whitewater::bugs;
 
 use whitewater_sim::run::{Runner, Simulation};
 
+#[doc(hidden)]
+pub use crate::compat::root::*;
+
 /// A system under test that can be chosen by name.
 #[derive(Clone, Copy, Debug)]
-pub struct Listed {
+pub struct SystemEntry {
     /// The name in scenario files and on the command line.
     pub name: &'static str,
     /// A description in one sentence.
@@ -47,8 +51,8 @@ pub struct Listed {
     pub runner: fn() -> Box<dyn Runner>,
 }
 
-/// A function that makes the runner of a system. It is compiled here, once; a closure in a constant would be compiled again in
-/// each crate that uses the constant, and the whole simulated world with it.
+/// Defines a function that creates a system's runner, so that it is compiled once, in this crate. A
+/// closure in a constant would be recompiled, with the whole simulator, in every crate that uses it.
 macro_rules! runner {
     ($system:ty) => {{
         #[inline(never)]
@@ -61,8 +65,8 @@ macro_rules! runner {
 
 /// The systems that come with Whitewater. They pass every scenario, except for the failures listed in
 /// `reports/found.md` or in their `supports`.
-pub const SYSTEMS: &[Listed] = &[
-    Listed {
+pub const SYSTEMS: &[SystemEntry] = &[
+    SystemEntry {
         name: "whitewater",
         about: "The built-in Raft: the paper's algorithm with conflict hints and snapshots.",
         version: env!("CARGO_PKG_VERSION"),
@@ -82,7 +86,7 @@ pub const SYSTEMS: &[Listed] = &[
         ],
         runner: runner!(whitewater::Whitewater),
     },
-    Listed {
+    SystemEntry {
         name: "noraft",
         about: "The noraft crate: sans-I/O, returns actions after each call.",
         version: "0.7",
@@ -93,7 +97,7 @@ pub const SYSTEMS: &[Listed] = &[
         runner: runner!(noraft::Noraft),
     },
     #[cfg(feature = "raft-rs")]
-    Listed {
+    SystemEntry {
         name: "raft-rs",
         about: "TiKV's raft crate: tick-based, with a Ready loop. Timeouts are derived from the seed.",
         version: "0.7",
@@ -109,7 +113,7 @@ pub const SYSTEMS: &[Listed] = &[
         ],
         runner: runner!(raft_rs::RaftRs),
     },
-    Listed {
+    SystemEntry {
         name: "whitewater-service",
         about: "The built-in Raft through the API that services use, with CheckQuorum always on.",
         version: env!("CARGO_PKG_VERSION"),
@@ -123,9 +127,9 @@ pub const SYSTEMS: &[Listed] = &[
 
 /// Published libraries, each behind a Cargo feature. They are not expected to pass every scenario: most have
 /// known bugs, and the rest depart from the paper's rules. See `reports/found.md`.
-pub const BROKEN: &[Listed] = &[
+pub const THIRD_PARTY: &[SystemEntry] = &[
     #[cfg(feature = "omnipaxos")]
-    Listed {
+    SystemEntry {
         name: "omnipaxos",
         about: "The omnipaxos crate (Sequence Paxos). Needs `--set network.in_order=true`. \
                 Known bug: a restarted node can be locked out.",
@@ -134,7 +138,7 @@ pub const BROKEN: &[Listed] = &[
         runner: runner!(omnipaxos::Omnipaxos),
     },
     #[cfg(feature = "openraft")]
-    Listed {
+    SystemEntry {
         name: "openraft",
         about: "Databend's openraft crate: async, on a runtime driven by simulated time.",
         version: "0.9.25",
@@ -142,7 +146,7 @@ pub const BROKEN: &[Listed] = &[
         runner: runner!(openraft::Openraft),
     },
     #[cfg(feature = "raft-consensus")]
-    Listed {
+    SystemEntry {
         name: "raft-consensus",
         about: "The raft-consensus crate: callback-based. Known bug: commits entries from earlier terms.",
         version: "0.4.0",
@@ -150,7 +154,7 @@ pub const BROKEN: &[Listed] = &[
         runner: runner!(raft_consensus::RaftConsensus),
     },
     #[cfg(feature = "raft-io")]
-    Listed {
+    SystemEntry {
         name: "raft-io",
         about: "The raft-io crate: sans-I/O, tick-based. Known bug: commitIndex can decrease.",
         version: "1.0.0",
@@ -161,7 +165,7 @@ pub const BROKEN: &[Listed] = &[
         runner: runner!(raft_io::RaftIo),
     },
     #[cfg(feature = "raftbare")]
-    Listed {
+    SystemEntry {
         name: "raftbare",
         about: "The raftbare crate, noraft's predecessor. Known bug: voters ignore the last log term.",
         version: "0.2.2",
@@ -169,7 +173,7 @@ pub const BROKEN: &[Listed] = &[
         runner: runner!(raftbare::Raftbare),
     },
     #[cfg(feature = "raftlog")]
-    Listed {
+    SystemEntry {
         name: "raftlog",
         about: "The raftlog crate from Frugalos: a polled stream. Known bug: stale replies commit entries.",
         version: "0.6.0",
@@ -177,7 +181,7 @@ pub const BROKEN: &[Listed] = &[
         runner: runner!(raftlog::Raftlog),
     },
     #[cfg(feature = "sailing")]
-    Listed {
+    SystemEntry {
         name: "sailing",
         about: "The sailing-proto crate (pre-release): sans-I/O, with deferred writes.",
         version: "0.0.0",

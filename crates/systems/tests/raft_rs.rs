@@ -1,39 +1,39 @@
-//! raft-rs on the water: the same scenarios as for every other system, and the randomness in it under
-//! control.
+//! Runs raft-rs in the simulator on the same scenarios as the other systems, and checks that its
+//! randomness is controlled by the seed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use whitewater_check::finding::Finding;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::{Class, Property};
-use whitewater_scenario::plan::{Act, ClockPlan, Plan, SystemConfig};
+use whitewater_scenario::plan::{Action, ClockPlan, Plan, SystemConfig};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::verdict::{Outcome, Settling, Verdict};
+use whitewater_sim::verdict::{Outcome, RecoveryOutcome, Verdict};
 use whitewater_systems::raft_rs::{RaftRs, Server};
 
-fn root() -> PathBuf {
+fn scenarios_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios")
 }
 
 #[expect(clippy::disallowed_methods, reason = "the scenarios are files")]
 fn load(name: &str) -> Scenario {
-    let text = fs::read_to_string(root().join(name)).expect("the scenario can be read");
-    Scenario::parse(name, &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]))
+    let text = fs::read_to_string(scenarios_dir().join(name)).expect("the scenario can be read");
+    Scenario::parse(name, &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
-/// Every scenario of the repository, by its path.
-fn all() -> Vec<String> {
-    let folders = fs::read_dir(root()).expect("there are scenarios").flatten();
+/// The relative paths of all scenarios in the repository.
+fn scenario_paths() -> Vec<String> {
+    let folders = fs::read_dir(scenarios_dir()).expect("there are scenarios").flatten();
     let files = folders.filter_map(|folder| fs::read_dir(folder.path()).ok()).flatten().flatten();
-    let name = |file: fs::DirEntry| {
+    let relative_name = |file: fs::DirEntry| {
         let path = file.path();
-        let short = path.strip_prefix(root()).expect("it is below the root");
-        short.to_string_lossy().into_owned()
+        let relative = path.strip_prefix(scenarios_dir()).expect("it is below the root");
+        relative.to_string_lossy().into_owned()
     };
-    let mut names: Vec<String> = files.map(name).collect();
+    let mut names: Vec<String> = files.map(relative_name).collect();
     names.sort();
     names
 }
@@ -44,30 +44,30 @@ fn plan(scenario: &Scenario, seed: u64, options: &[(&str, u64)]) -> Plan {
     Plan { system, ..scenario.plan(seed) }
 }
 
-/// A run of which everything is observed but what a leader believes of its peers.
-const SILENT: &[(&str, u64)] = &[("progress", 0)];
+/// Options that hide the leader's matchIndex and nextIndex from the checkers.
+const HIDE_PROGRESS: &[(&str, u64)] = &[("progress", 0)];
 
 fn run<S: System>(plan: Plan) -> Verdict {
     Simulation::<S>::new().run(plan, &Settings::default()).expect("it is asked for nothing special")
 }
 
-fn assert_holds(verdict: &Verdict) {
-    let bad = (verdict.found().next(), &verdict.expected);
-    assert_eq!(verdict.outcome(), Outcome::Held, "{} seed {}: {bad:#?}", verdict.scenario, verdict.seed);
+fn assert_passes(verdict: &Verdict) {
+    let details = (verdict.violations().next(), &verdict.expected);
+    assert_eq!(verdict.outcome(), Outcome::Held, "{} seed {}: {details:#?}", verdict.scenario, verdict.seed);
 }
 
-/// Whether a finding is the one that is known of raft 0.7.
-fn is_known(finding: &Finding) -> bool {
-    let about = |word| finding.facts.iter().any(|fact| fact.text.contains(word));
-    finding.property == Property::Monotonicity && about("nextIndex") && about("matchIndex")
+/// Whether this is raft 0.7's known violation: nextIndex drops to matchIndex or below.
+fn is_known_next_index_bug(finding: &Finding) -> bool {
+    let mentions = |word| finding.facts.iter().any(|fact| fact.text.contains(word));
+    finding.property == Property::Monotonicity && mentions("nextIndex") && mentions("matchIndex")
 }
 
-/// A story that counts messages is about the messages of the node that it names, and one with a bug is about
-/// that node's bug. raft-rs is not asked for leases. It uses new members when it applies them, so that it has no use for a
-/// story of servers that have them before they are committed. What becomes of it in the liveness campaign is told below.
+/// Skips scenarios that count messages or plant a bug, which are specific to their system, and those
+/// that need leases. raft-rs activates a configuration on apply, so `old-majority-lost`, in which
+/// nodes use an uncommitted one, does not apply. The liveness campaign is tested below.
 #[test]
-fn every_scenario_holds_that_does_not_count_messages() {
-    let names = all();
+fn raft_rs_passes_all_portable_scenarios() {
+    let names = scenario_paths();
     assert!(names.len() >= 15, "{names:?}");
     for name in names {
         let scenario = load(&name);
@@ -75,56 +75,64 @@ fn every_scenario_holds_that_does_not_count_messages() {
             Seeds::Fixed(seed) | Seeds::Free(Some(seed)) => seed,
             Seeds::Free(None) => 1,
         };
-        let own = scenario.plan(seed);
-        let its_own = own.counts_messages() || own.expects_snapshots() || own.system.bug.is_some();
-        let mut system = own.system.moved_to("raft-rs");
+        let original = scenario.plan(seed);
+        let is_system_specific =
+            original.selects_nth_message() || original.expects_snapshots() || original.system.bug.is_some();
+        let mut system = original.system.for_system("raft-rs");
         system.options.insert("progress".to_owned(), 0);
         let has_leases = system.options.keys().any(|option| option.starts_with("lease"));
-        let is_told = ["liveness", "old-majority-lost"].contains(&own.name.as_str());
-        if !its_own && !has_leases && !is_told {
-            assert_holds(&run::<RaftRs>(Plan { system, ..own }));
+        let is_excluded = ["liveness", "old-majority-lost"].contains(&original.name.as_str());
+        if !is_system_specific && !has_leases && !is_excluded {
+            assert_passes(&run::<RaftRs>(Plan { system, ..original }));
         }
     }
 }
 
-/// raft 0.7 does not answer requests of earlier terms (unless it checks its quorum, which is no part of the paper).
-/// n3 is deaf for half a second and comes back with a higher term; its own requests for votes are lost. So its
-/// leader never learns of that term, and n3 is left behind for ever.
+/// raft 0.7 does not reply to requests from earlier terms, unless CheckQuorum, which is not in the
+/// paper, is on. n3 receives nothing for half a second and returns with a higher term, and its vote
+/// requests are dropped. The leader never learns of that term, so n3 never catches up.
 #[test]
-fn a_server_of_a_higher_term_that_is_not_heard_is_left_behind() {
+fn node_with_higher_term_and_lost_vote_requests_never_catches_up() {
     let scenario = load("campaign/liveness.json");
-    let deaf = plan(&scenario, 1, SILENT);
-    let mut heard = deaf.clone();
-    heard.timeline.retain(|act| !matches!(act.act, Act::Intercept(pick, _) if pick.kind.is_some()));
-    assert_eq!(heard.timeline.len() + 1, deaf.timeline.len());
-    let verdict = run::<RaftRs>(deaf);
-    assert_eq!((verdict.settling, verdict.found().next()), (Settling::Stalled, None));
-    let behind = |measured: &str| measured.contains("but n3 did not catch up,");
-    assert!(verdict.expected.iter().any(|expected| behind(&expected.measured)), "{:?}", verdict.expected);
-    assert_eq!(run::<RaftRs>(heard).settling, Settling::Settled);
+    let votes_dropped = plan(&scenario, 1, HIDE_PROGRESS);
+    let mut votes_delivered = votes_dropped.clone();
+    votes_delivered
+        .timeline
+        .retain(|entry| !matches!(entry.act, Action::Intercept(selector, _) if selector.kind.is_some()));
+    assert_eq!(votes_delivered.timeline.len() + 1, votes_dropped.timeline.len());
+    let verdict = run::<RaftRs>(votes_dropped);
+    assert_eq!((verdict.settling, verdict.violations().next()), (RecoveryOutcome::Stalled, None));
+    let reports_n3_behind = |measured: &str| measured.contains("but n3 did not catch up,");
+    assert!(
+        verdict.expected.iter().any(|expected| reports_n3_behind(&expected.measured)),
+        "{:?}",
+        verdict.expected
+    );
+    assert_eq!(run::<RaftRs>(votes_delivered).settling, RecoveryOutcome::Settled);
 }
 
-/// raft 0.7 sets its election timer anew whenever it learns of a higher term, also from a candidate that it
-/// refuses its vote (tikv/raft-rs#14). Two are left; the clock of the one with the shorter log is faster by a third
-/// than the other's. Again and again it asks first and is refused, and the other one hardly ever comes to ask.
+/// raft 0.7 resets its election timer on any higher term, even from a candidate that it rejects
+/// (tikv/raft-rs#14). Two nodes are left, and the one with the shorter log has a clock a third
+/// faster. It keeps timing out first and being rejected, so the other rarely starts an election.
 #[test]
-fn a_fast_clock_with_a_short_log_may_keep_it_from_electing_anybody() {
+fn fast_clock_on_node_with_shorter_log_can_prevent_election() {
     let scenario = load("campaign/small.json");
-    let drifting = plan(&scenario, 2752, SILENT);
-    let alike = Plan { clock: ClockPlan::default(), ..drifting.clone() };
+    let drifting = plan(&scenario, 2752, HIDE_PROGRESS);
+    let no_drift = Plan { clock: ClockPlan::default(), ..drifting.clone() };
     let verdict = run::<RaftRs>(drifting);
-    assert_eq!((verdict.settling, verdict.found().next()), (Settling::Stalled, None));
-    assert_holds(&run::<RaftRs>(alike));
+    assert_eq!((verdict.settling, verdict.violations().next()), (RecoveryOutcome::Stalled, None));
+    assert_passes(&run::<RaftRs>(no_drift));
 }
 
-/// With clocks that go alike; see above for what happens to it when they do not.
+/// Runs without clock drift, which can stall raft-rs as the previous test shows.
 #[test]
-fn two_hundred_seeds_hold_and_are_not_idle() {
+fn small_campaign_passes_200_seeds_with_activity() {
     let scenario = load("campaign/small.json");
     let mut markers = Markers::default();
     for seed in 1..=200 {
-        let verdict = run::<RaftRs>(Plan { clock: ClockPlan::default(), ..plan(&scenario, seed, SILENT) });
-        assert_holds(&verdict);
+        let verdict =
+            run::<RaftRs>(Plan { clock: ClockPlan::default(), ..plan(&scenario, seed, HIDE_PROGRESS) });
+        assert_passes(&verdict);
         markers.merge(&verdict.markers);
     }
     for marker in [Marker::LeaderElected, Marker::Commits, Marker::Crashes, Marker::Truncated] {
@@ -132,15 +140,15 @@ fn two_hundred_seeds_hold_and_are_not_idle() {
     }
 }
 
-/// Logs of a few entries, so that snapshots are taken and sent all the time.
+/// Logs are compacted after a few entries, so snapshots are taken and sent constantly.
 #[test]
-fn two_hundred_seeds_with_snapshots_hold() {
+fn snapshot_campaign_passes_200_seeds() {
     let scenario = load("campaign/snapshots.json");
     let mut markers = Markers::default();
     for seed in 1..=200 {
         let options = [("progress", 0), ("snapshot_every", 1 + seed % 10)];
         let verdict = run::<RaftRs>(Plan { clock: ClockPlan::default(), ..plan(&scenario, seed, &options) });
-        assert_holds(&verdict);
+        assert_passes(&verdict);
         markers.merge(&verdict.markers);
     }
     for marker in [Marker::SnapshotTaken, Marker::SnapshotInstalled] {
@@ -149,28 +157,29 @@ fn two_hundred_seeds_with_snapshots_hold() {
 }
 
 #[test]
-fn a_next_index_that_sinks_is_found_and_nothing_else_is() {
+fn small_campaign_finds_only_the_next_index_regression() {
     let scenario = load("campaign/small.json");
-    let (mut sunk, mut unobserved) = (0, Property::ALL.to_vec());
-    unobserved.retain(|property| !is_of_features(property) && !OF_MEMBERS.contains(property));
+    let (mut regressions, mut unobserved) = (0, Property::ALL.to_vec());
+    unobserved.retain(|property| !is_thesis_invariant(property) && !MEMBERSHIP_PROPERTIES.contains(property));
     for seed in 1..=100 {
         let verdict = run::<RaftRs>(plan(&scenario, seed, &[]));
         unobserved.retain(|property| verdict.not_observed.contains(property));
-        let unknown = verdict.found().find(|finding| !is_known(finding));
+        let unknown = verdict.violations().find(|finding| !is_known_next_index_bug(finding));
         assert_eq!(unknown, None, "seed {seed}");
-        sunk += verdict.found().count();
+        regressions += verdict.violations().count();
     }
     assert_eq!(unobserved, [], "not observed in any of 100 runs");
-    assert!(sunk > 10, "found in {sunk} of 100 runs only");
+    assert!(regressions > 10, "found in {regressions} of 100 runs only");
 }
 
-/// What only production features and transfers let one observe: the early properties that come from Ongaro's thesis.
-fn is_of_features(property: &Property) -> bool {
+/// Whether this is a protocol invariant from Ongaro's thesis, observable only with production
+/// features or leadership transfers.
+fn is_thesis_invariant(property: &Property) -> bool {
     property.class() == Class::Early && property.section().starts_with("thesis")
 }
 
-/// What only changes of the members let one observe.
-const OF_MEMBERS: [Property; 4] = [
+/// The properties that are observable only with membership changes.
+const MEMBERSHIP_PROPERTIES: [Property; 4] = [
     Property::OneChangeAtATime,
     Property::ChangeAfterOwnCommit,
     Property::OnlyVotersLead,
@@ -178,65 +187,67 @@ const OF_MEMBERS: [Property; 4] = [
 ];
 
 #[test]
-fn with_production_features_only_a_transfer_delays_the_end_of_a_leader() {
+fn production_campaign_adds_only_late_step_down_violations() {
     let scenario = load("campaign/production.json");
-    let (mut delayed, mut unobserved) = (0, Property::ALL.to_vec());
-    unobserved.retain(|property| is_of_features(property) && !OF_MEMBERS.contains(property));
+    let (mut late_step_downs, mut unobserved) = (0, Property::ALL.to_vec());
+    unobserved.retain(|property| is_thesis_invariant(property) && !MEMBERSHIP_PROPERTIES.contains(property));
     for seed in 1..=60 {
         let features = [("pre_vote", 1), ("check_quorum", 1), ("read_index", 1)];
         let verdict = run::<RaftRs>(plan(&scenario, seed, &features));
         unobserved.retain(|property| verdict.not_observed.contains(property));
-        let mut found = verdict.found().filter(|finding| !is_known(finding));
+        let mut found = verdict.violations().filter(|finding| !is_known_next_index_bug(finding));
         let unknown = found.find(|finding| finding.property != Property::StepsDownInTime);
         assert_eq!(unknown, None, "seed {seed}");
-        delayed += usize::from(verdict.found_of(Property::StepsDownInTime).is_some());
+        late_step_downs += usize::from(verdict.failure_of(Property::StepsDownInTime).is_some());
     }
     assert_eq!(unobserved, [], "not observed in any of 60 runs");
-    assert!(delayed > 0);
+    assert!(late_step_downs > 0);
 }
 
 /// The scenarios cover bugs that an adapter can have in restoring the configuration.
 #[test]
-fn a_restart_keeps_the_configuration() {
+fn restart_preserves_membership() {
     for name in ["restart-without-snapshot", "crash-during-replay"] {
         let scenario = load(&format!("../crates/systems/tests/adapters/{name}.json"));
         let Seeds::Fixed(seed) = scenario.seeds() else { panic!("{name} needs a fixed seed") };
-        assert_holds(&run::<RaftRs>(scenario.plan(seed)));
+        assert_passes(&run::<RaftRs>(scenario.plan(seed)));
     }
 }
 
 /// `reports/found/raft-rs.md` explains the violations that are accepted here.
 #[test]
-fn the_combined_campaign_finds_only_known_violations() {
+fn combined_campaign_finds_only_known_violations() {
     let scenario = load("campaign/combined.json");
     let mut markers = Markers::default();
     for seed in 1..=60 {
-        let drawn = [("members", 2 + seed % 3), ("single_changes", seed % 2), ("snapshot_every", seed % 7)];
-        let options = [drawn, [("progress", 0), ("pre_vote", 1), ("read_index", 1)]].concat();
+        let seed_options =
+            [("members", 2 + seed % 3), ("single_changes", seed % 2), ("snapshot_every", seed % 7)];
+        let options = [seed_options, [("progress", 0), ("pre_vote", 1), ("read_index", 1)]].concat();
         let verdict = run::<RaftRs>(plan(&scenario, seed, &options));
         let is_single_voter = |finding: &Finding| {
             finding.property == Property::PersistBeforeSend
                 && finding.facts.iter().any(|fact| fact.text.contains("sent AppendEntries with term"))
         };
-        let mut unknown = verdict.found().filter(|finding| finding.property != Property::StepsDownInTime);
+        let mut unknown =
+            verdict.violations().filter(|finding| finding.property != Property::StepsDownInTime);
         assert_eq!(unknown.find(|finding| !is_single_voter(finding)), None, "seed {seed}");
-        assert_eq!(verdict.settling, Settling::Settled, "seed {seed}");
+        assert_eq!(verdict.settling, RecoveryOutcome::Settled, "seed {seed}");
         markers.merge(&verdict.markers);
     }
     assert!(markers.count(Marker::SnapshotInstalled) > 0);
 }
 
-/// A client asks twice for the same read. The crate tells reads apart by a context, and the adapter must give each question
-/// one of its own.
+/// A client retries a read. The crate identifies reads by their context, so the adapter must give
+/// each attempt a unique one.
 #[test]
-fn the_answer_to_an_old_question_confirms_no_read() {
+fn stale_read_index_response_does_not_confirm_a_retried_read() {
     let plan = plan(&load("campaign/production.json"), 3371, &[("progress", 0), ("read_index", 1)]);
-    assert_eq!(run::<RaftRs>(plan).found().next(), None);
+    assert_eq!(run::<RaftRs>(plan).violations().next(), None);
 }
 
-/// The crate by itself: nobody answers this leader.
+/// Uses the crate without the simulator. The leader receives no replies.
 #[test]
-fn transfers_keep_a_leader_from_checking_its_quorum() {
+fn repeated_transfers_suppress_check_quorum() {
     let still_leads = |transfers: bool| {
         let config = raft::Config { id: 1, check_quorum: true, ..raft::Config::default() };
         let store = raft::storage::MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
@@ -259,26 +270,27 @@ fn transfers_keep_a_leader_from_checking_its_quorum() {
     assert_eq!((still_leads(false), still_leads(true)), (false, true));
 }
 
-/// The crate by itself: the only voter is elected at once. `messages` are those that need not wait for the disk.
+/// Uses the crate without the simulator. The only voter is elected immediately. `messages` returns
+/// the messages that may be sent before the write is durable.
 #[test]
-fn a_single_voter_sends_entries_of_a_term_that_is_not_on_its_disk() {
+fn single_voter_sends_entries_before_persisting_its_term() {
     let config = raft::Config { id: 1, ..raft::Config::default() };
     let store = raft::storage::MemStorage::new_with_conf_state((vec![1], vec![2]));
     let logger = slog::Logger::root(slog::Discard, slog::o!());
     let mut node = raft::RawNode::new(&config, store, &logger).expect("the settings are valid");
     node.campaign().expect("it may stand");
     let ready = node.ready();
-    assert_eq!(ready.hs().map(|to_be_written| to_be_written.term), Some(1));
+    assert_eq!(ready.hs().map(|hard_state| hard_state.term), Some(1));
     assert_eq!(
         ready.messages().iter().map(|message| (message.to, message.term)).collect::<Vec<_>>(),
         [(2, 1)]
     );
 }
 
-/// The same in the crate by itself, with no world around it. The follower has refused what follows the fifth
-/// entry before the fifth had come; its refusal arrives last.
+/// Uses the crate without the simulator. The follower rejected the entries after index 5 before it
+/// had entry 5, and that rejection arrives last.
 #[test]
-fn the_crate_lets_next_index_sink_to_match_index() {
+fn stale_rejection_lowers_next_index_to_match_index() {
     let mut progress = raft::Progress::new(6, 256);
     assert!(progress.maybe_update(5), "the follower holds five entries");
     assert_eq!((progress.matched, progress.next_idx), (5, 6));
@@ -287,7 +299,7 @@ fn the_crate_lets_next_index_sink_to_match_index() {
 }
 
 #[test]
-fn a_seed_gives_the_same_run_again() {
+fn same_seed_gives_same_digest() {
     let scenario = load("campaign/small.json");
     for seed in 1..=20 {
         let digests = [(); 2].map(|()| run::<RaftRs>(plan(&scenario, seed, &[])).digest);
@@ -296,38 +308,38 @@ fn a_seed_gives_the_same_run_again() {
 }
 
 #[test]
-fn what_it_lacks_is_refused_by_name() {
+fn unsupported_option_or_bug_is_rejected_by_name() {
     let scenario = load("campaign/small.json");
-    let refusal =
+    let error_for =
         |plan| Simulation::<RaftRs>::new().run(plan, &Settings::default()).expect_err("it is lacking").0;
-    assert!(refusal(plan(&scenario, 1, &[("speed", 1)])).contains("no option `speed`"));
-    assert!(refusal(plan(&scenario, 1, &[("progress", 2)])).contains("must be 0 or 1"));
-    let mut bugged = plan(&scenario, 1, &[]);
-    bugged.system.bug = Some("forgets-vote".into());
-    assert!(refusal(bugged).contains("no bug `forgets-vote`"));
+    assert!(error_for(plan(&scenario, 1, &[("speed", 1)])).contains("no option `speed`"));
+    assert!(error_for(plan(&scenario, 1, &[("progress", 2)])).contains("must be 0 or 1"));
+    let mut with_bug = plan(&scenario, 1, &[]);
+    with_bug.system.bug = Some("forgets-vote".into());
+    assert!(error_for(with_bug).contains("no bug `forgets-vote`"));
 }
 
-/// The crate as it comes.
-struct Untamed(RaftRs);
+/// raft-rs with its own unseeded election timeouts.
+struct UnseededRaftRs(RaftRs);
 
-impl System for Untamed {
+impl System for UnseededRaftRs {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        Ok(Self(RaftRs::configure(choice)?.with_own_timeouts()))
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        Ok(Self(RaftRs::configure(config)?.with_own_timeouts()))
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        self.0.start(boot, effects)
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        self.0.start(start_state, effects)
     }
 }
 
 #[test]
-fn with_the_randomness_of_the_thread_no_two_runs_are_the_same() {
+fn unseeded_timeouts_make_runs_nondeterministic() {
     let scenario = load("campaign/small.json");
-    let differ = (1..=20).filter(|&seed| {
-        let digests = [(); 2].map(|()| run::<Untamed>(plan(&scenario, seed, &[])).digest);
+    let differing_seeds = (1..=20).filter(|&seed| {
+        let digests = [(); 2].map(|()| run::<UnseededRaftRs>(plan(&scenario, seed, &[])).digest);
         digests[0] != digests[1]
     });
-    assert!(differ.count() > 10, "its timeouts are not drawn by the thread any more");
+    assert!(differing_seeds.count() > 10, "its timeouts are not drawn by the thread any more");
 }

@@ -1,6 +1,12 @@
 #![doc = include_str!("../docs/testing-your-raft.md")]
 
+#[cfg(feature = "command")]
+mod compat;
 pub mod prelude;
+
+#[cfg(feature = "command")]
+#[doc(hidden)]
+pub use crate::compat::*;
 
 // Adapters need only `Trial`, which is in the prelude.
 #[doc(hidden)]
@@ -16,4 +22,4 @@ pub use whitewater_cli::{assert_suite, main_with};
 pub use whitewater_sim as sim;
 #[cfg(feature = "command")]
 #[doc(inline)]
-pub use whitewater_systems::Listed;
+pub use whitewater_systems::SystemEntry;

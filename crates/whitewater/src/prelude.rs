@@ -12,7 +12,7 @@
 //! | State exposed to the checkers | [`Observe`], [`Observation`], [`Role`], [`Progress`], [`MessageInfo`], [`MessageKind`] |
 //! | Data in events and effects | [`NodeId`], [`Term`], [`Index`], [`Entry`], [`Command`], [`HardState`], [`Snapshot`], [`StateName`], [`Timer`], [`Nanos`], [`NotLeader`] |
 //! | State deduplication in `explore` | [`fingerprint`] |
-//! | Tests and custom binaries | [`Simulation`], [`Runner`], [`Trial`], `Listed` |
+//! | Tests and custom binaries | [`Simulation`], [`Runner`], [`Trial`], and `whitewater::SystemEntry` |
 //!
 //! Some adapters also need these items, which are not in the prelude:
 //!
@@ -21,16 +21,21 @@
 //! | Membership changes | [`check::membership::Membership`](crate::check::membership::Membership) |
 //! | Quorums other than majorities | [`check::membership::QuorumSizes`](crate::check::membership::QuorumSizes) |
 //! | A library with its own election deadline | [`sim::replica::ElectionTimer`](crate::sim::replica::ElectionTimer) |
-//! | Deterministic random numbers | [`sim::chance::mix`](crate::sim::chance::mix) |
+//! | Deterministic random numbers | [`sim::draws::mix`](crate::sim::draws::mix) |
 
+#[cfg(feature = "command")]
+#[doc(hidden)]
+pub use crate::compat::*;
 #[doc(inline)]
-pub use whitewater_campaign::assert::Trial;
+pub use whitewater_campaign::test_api::Trial;
 #[doc(inline)]
 pub use whitewater_check::observe::{Kind as MessageKind, MessageInfo, Observation, Observe, Progress, Role};
 #[doc(inline)]
 pub use whitewater_check::property::Property;
 #[doc(inline)]
 pub use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
+#[doc(inline)]
+pub use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
 #[doc(inline)]
 pub use whitewater_sim::effects::Effects;
 #[doc(inline)]
@@ -41,8 +46,3 @@ pub use whitewater_sim::plan::SystemConfig;
 pub use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 #[doc(inline)]
 pub use whitewater_sim::run::{Runner, Simulation};
-#[doc(inline)]
-pub use whitewater_sim::words::{HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
-#[cfg(feature = "command")]
-#[doc(inline)]
-pub use whitewater_systems::Listed;

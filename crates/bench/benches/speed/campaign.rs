@@ -1,83 +1,90 @@
-//! Many seeds of a campaign on one thread and on two, as the command runs them: a runner for each thread, and a counter
-//! that they share.
+//! Campaign throughput on one and two threads, run as the CLI does: one runner per thread and a
+//! shared seed counter.
 
-use crate::rows::{Moment, WATCHED, runner};
-use crate::table::{Table, number};
+use crate::table::{Table, format_number};
+use crate::timing::{CHECKED, CpuTimer, runner};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 use whitewater_built_in::ALL;
 use whitewater_scenario::scenario::Scenario;
 
-/// How many seeds are run.
+/// Number of seeds per round.
 const SEEDS: u64 = 1_000;
 
-/// How often they are run on each number of threads. The fastest round counts.
+/// Rounds per thread count. The fastest is reported.
 const ROUNDS: usize = 5;
 
-/// The scenario with this name that comes with Whitewater.
-pub(crate) fn built_in(name: &str) -> Scenario {
+/// Parses the built-in scenario with this name.
+pub(crate) fn built_in_scenario(name: &str) -> Scenario {
     let scenario = ALL.iter().find(|scenario| scenario.name == name).expect("it comes with Whitewater");
-    Scenario::parse(name, scenario.text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]))
+    Scenario::parse(name, scenario.text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
-/// Seeds a second of a campaign.
-pub(crate) struct Pace {
+/// A campaign's throughput, in seeds per second.
+pub(crate) struct Throughput {
     pub(crate) one_thread: f64,
     pub(crate) two_threads: f64,
 }
 
-impl Pace {
+impl Throughput {
     pub(crate) fn measure(scenario: &Scenario) -> Self {
         let mut best = [(Duration::MAX, 0); 2];
         for _ in 0..ROUNDS {
-            best = [(1, best[0]), (2, best[1])].map(|(threads, best)| best.min(seeds(scenario, threads)));
+            best = [(1, best[0]), (2, best[1])].map(|(threads, best)| best.min(run_seeds(scenario, threads)));
         }
-        let [(one, digests), (two, same)] = best;
-        assert_eq!(digests, same, "the digests do not depend on the threads");
-        let [one_thread, two_threads] = [one, two].map(|took| SEEDS as f64 / took.as_secs_f64());
+        let [(one_thread_time, digests), (two_thread_time, two_thread_digests)] = best;
+        assert_eq!(digests, two_thread_digests, "the digests do not depend on the threads");
+        let [one_thread, two_threads] =
+            [one_thread_time, two_thread_time].map(|elapsed| SEEDS as f64 / elapsed.as_secs_f64());
         Self { one_thread, two_threads }
     }
 
-    /// How many times as fast two threads are.
+    /// The speedup of two threads over one.
     fn speedup(&self) -> f64 {
         self.two_threads / self.one_thread
     }
 }
 
-/// The table of the campaigns that were measured, by name.
-pub(crate) fn table(paces: &[(&str, &Pace)]) -> Table {
-    let about = format!(
+/// Tabulates the throughput of the named campaigns.
+pub(crate) fn table(results: &[(&str, &Throughput)]) -> Table {
+    let description = format!(
         "{SEEDS} seeds with all checks enabled, best of {ROUNDS} rounds. Time is the total CPU time \
          divided by the number of threads, which never wait for each other."
     );
-    let mut table = Table::new("Seeds per second", &about, &["campaign", "1 thread", "2 threads", "speedup"]);
-    for (name, pace) in paces {
-        let speedup = format!("{:.2}", pace.speedup());
-        table.add([format!("`{name}`"), number(pace.one_thread), number(pace.two_threads), speedup]);
+    let mut table =
+        Table::new("Seeds per second", &description, &["campaign", "1 thread", "2 threads", "speedup"]);
+    for (name, throughput) in results {
+        let speedup = format!("{:.2}", throughput.speedup());
+        table.add([
+            format!("`{name}`"),
+            format_number(throughput.one_thread),
+            format_number(throughput.two_threads),
+            speedup,
+        ]);
     }
     table
 }
 
-/// How long the seeds take on so many threads, and a word over all their digests.
-fn seeds(scenario: &Scenario, threads: u32) -> (Duration, u64) {
-    let next = AtomicU64::new(1);
+/// Runs all seeds on `threads` threads. Returns the time per thread and the XOR of all digests.
+fn run_seeds(scenario: &Scenario, threads: u32) -> (Duration, u64) {
+    let next_seed = AtomicU64::new(1);
     let work = || {
-        let (start, mut runner, mut digests) = (Moment::now(), runner("whitewater"), 0);
+        let (start, mut runner, mut digests) = (CpuTimer::now(), runner("whitewater"), 0);
         loop {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
+            let seed = next_seed.fetch_add(1, Ordering::Relaxed);
             if seed > SEEDS {
                 return (start.elapsed(), digests);
             }
-            let verdict = runner.run(scenario.plan(seed), &WATCHED).expect("our node can do all of it");
+            let verdict = runner.run(scenario.plan(seed), &CHECKED).expect("our node can do all of it");
             assert!(verdict.violation.is_none(), "{:?}", verdict.violation);
             digests ^= verdict.digest;
         }
     };
-    let (spent, digests) = thread::scope(|scope| {
+    let (cpu_time, digests) = thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
         let results = workers.into_iter().map(|worker| worker.join().expect("no run panics"));
-        results.fold((Duration::ZERO, 0), |all, one| (all.0 + one.0, all.1 ^ one.1))
+        results.fold((Duration::ZERO, 0), |total, result| (total.0 + result.0, total.1 ^ result.1))
     });
-    (spent / threads, digests)
+    (cpu_time / threads, digests)
 }

@@ -1,75 +1,83 @@
-//! What a found bug costs, and what the cost of a run depends on.
+//! Benchmarks the time to find a bug, and how the cost of a run scales.
 //!
-//! | what | file |
+//! | subject | module |
 //! |---|---|
-//! | CPU time for each find of a planted bug | `finds` |
-//! | seeds a second | `campaign` |
-//! | the parts of the simulator, and other people's Raft | `layers` |
-//! | the node alone, beside raft-rs | `node` |
+//! | CPU time to find each planted bug | `detection` |
+//! | seeds per second | `campaign` |
+//! | simulator overhead, and third-party Raft libraries | `layers` |
+//! | the node without the simulator, compared with raft-rs | `node` |
 //! | the same Raft on another simulator | `turmoil_cluster` |
-//! | one dial turned at a time | `growth` |
-//! | bytes and allocations | `memory` |
-//! | the scenarios that are measured | `plans` |
-//! | timing side by side | `rows` |
-//! | how it is shown | `page`, `table`, `plot` |
-//! | fixed sections of the page | `method.md`, `builds.md` |
+//! | single-parameter sweeps | `growth` |
+//! | heap size and allocations | `memory` |
+//! | the workloads | `plans` |
+//! | interleaved timing | `timing` |
+//! | report formatting | `report`, `table`, `plot` |
+//! | static sections of the report | `method.md`, `builds.md` |
 //!
-//! `make bench` runs it and writes `reports/performance.md`.
+//! `make bench` runs this and writes `reports/performance.md`.
 
 mod campaign;
-mod finds;
+mod detection;
 mod growth;
 mod layers;
 mod memory;
 #[cfg(feature = "raft-rs")]
 mod node;
-mod page;
 mod plans;
 mod plot;
-mod rows;
+mod report;
 mod table;
+mod timing;
 #[cfg(feature = "bench-turmoil")]
 mod turmoil_cluster;
 
-use crate::campaign::{Pace, built_in};
-use crate::finds::{Figure8, Finds};
-use crate::growth::Growth;
-use crate::layers::{layers, peers};
+use crate::campaign::{Throughput, built_in_scenario};
+use crate::detection::{DetectionCosts, Figure8};
+use crate::growth::Sweep;
+use crate::layers::{compare_libraries, simulator_overhead};
 use crate::table::Table;
 use std::fs;
 use std::path::PathBuf;
 
 fn main() {
     let arguments = Arguments::parse(std::env::args().skip(1));
-    let [default, night] = ["campaign/default", "campaign/night"].map(|name| Pace::measure(&built_in(name)));
+    let [default, night] =
+        ["campaign/default", "campaign/night"].map(|name| Throughput::measure(&built_in_scenario(name)));
     let mut tables = Vec::new();
     let mut add = |table: Table| {
-        show(&table);
+        print_table(&table);
         tables.push(table);
     };
     add(campaign::table(&[("campaign/default", &default), ("campaign/night", &night)]));
-    add(layers());
-    add(peers());
+    add(simulator_overhead());
+    add(compare_libraries());
     #[cfg(feature = "raft-rs")]
     add(node::table());
     #[cfg(feature = "bench-turmoil")]
-    add(layers::simulators());
-    let growth = [growth::nodes(), growth::log(), growth::rate(), growth::faults()];
-    growth.iter().map(Growth::table).for_each(&mut add);
+    add(layers::compare_simulators());
+    let growth = [
+        growth::by_cluster_size(),
+        growth::by_log_length(),
+        growth::by_request_rate(),
+        growth::by_run_length(),
+    ];
+    growth.iter().map(Sweep::table).for_each(&mut add);
     add(memory::table());
     add(Figure8::measure().table());
-    let finds = Finds::measure();
-    add(finds.table());
-    if let Some(folder) = &arguments.folder {
-        let page = page::page(&page::summary(&default, &finds), &arguments.about, &tables);
-        let panels: Vec<_> = growth.iter().map(Growth::panel).collect();
-        fs::write(folder.join("performance.md"), page).expect("the report folder is writable");
-        fs::write(folder.join("performance.svg"), plot::svg(&panels)).expect("the report folder is writable");
+    let detection_costs = DetectionCosts::measure();
+    add(detection_costs.table());
+    if let Some(report_dir) = &arguments.report_dir {
+        let markdown =
+            report::render(&report::summary(&default, &detection_costs), &arguments.environment, &tables);
+        let panels: Vec<_> = growth.iter().map(Sweep::panel).collect();
+        fs::write(report_dir.join("performance.md"), markdown).expect("the report folder is writable");
+        fs::write(report_dir.join("performance.svg"), plot::svg(&panels))
+            .expect("the report folder is writable");
     }
 }
 
 #[expect(clippy::print_stdout, reason = "a benchmark prints its figures")]
-fn show(table: &Table) {
+fn print_table(table: &Table) {
     println!("{}", table.text());
 }
 
@@ -77,19 +85,19 @@ fn show(table: &Table) {
 #[derive(Debug, Default)]
 struct Arguments {
     /// Where the report goes.
-    folder: Option<PathBuf>,
+    report_dir: Option<PathBuf>,
     /// The date and the machine, for the report.
-    about: Vec<String>,
+    environment: Vec<String>,
 }
 
 impl Arguments {
-    fn parse(words: impl Iterator<Item = String>) -> Self {
+    fn parse(args: impl Iterator<Item = String>) -> Self {
         let mut arguments = Self::default();
-        let mut words = words.filter(|word| word != "--bench");
-        while let Some(word) = words.next() {
-            match word.as_str() {
-                "--report-dir" => arguments.folder = words.next().map(PathBuf::from),
-                _ => arguments.about.push(word),
+        let mut args = args.filter(|arg| arg != "--bench");
+        while let Some(arg) = args.next() {
+            match arg.as_str() {
+                "--report-dir" => arguments.report_dir = args.next().map(PathBuf::from),
+                _ => arguments.environment.push(arg),
             }
         }
         arguments

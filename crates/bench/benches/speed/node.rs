@@ -1,7 +1,7 @@
-//! The node's service API and raft-rs, each as three nodes in memory without the simulator.
+//! Compares the built-in Raft's service API with raft-rs: three in-memory nodes, no simulator.
 
-use crate::rows::{Row, interleave};
-use crate::table::{Table, number};
+use crate::table::{Table, format_number};
+use crate::timing::{BenchCase, measure_interleaved};
 use raft::eraftpb::Message;
 use raft::storage::MemStorage;
 use raft::{Config, RawNode};
@@ -17,27 +17,35 @@ const COMPACT_EVERY: u64 = 10_000;
 /// Committed entries per CPU second.
 pub(crate) fn table() -> Table {
     let mut rows = Vec::new();
-    for batch in [1, 64] {
-        rows.push(Row::new(format!("raft-rs, {batch} per batch"), move || theirs(batch)));
-        rows.push(Row::new(format!("whitewater-raft, {batch} per batch"), move || ours(batch)));
+    for batch_size in [1, 64] {
+        rows.push(BenchCase::new(format!("raft-rs, {batch_size} per batch"), move || {
+            run_raft_rs(batch_size)
+        }));
+        rows.push(BenchCase::new(format!("whitewater-raft, {batch_size} per batch"), move || {
+            run_whitewater_raft(batch_size)
+        }));
     }
-    let figures = interleave(&mut rows, 5);
-    let about = "Three nodes on one thread, each library with its own in-memory storage, PreVote and CheckQuorum, and no \
+    let measurements = measure_interleaved(&mut rows, 5);
+    let description = "Three nodes on one thread, each library with its own in-memory storage, PreVote and CheckQuorum, and no \
                  simulator or serialization. The leader gets a batch of 16-byte commands, and messages are delivered until \
                  none is left. Best of 5 rounds. raft-rs 0.7 also tells followers of each commit at once, which \
                  whitewater-raft leaves to the next message.";
-    let mut table = Table::new("The node without I/O", about, &["library", "entries/s", "relative"]);
-    for (place, (row, figure)) in rows.iter().zip(&figures).enumerate() {
-        let times = figure.per_second() / figures[place / 2 * 2].per_second();
-        table.add([row.name.clone(), number(figure.per_second()), format!("{times:.2}")]);
+    let mut table = Table::new("The node without I/O", description, &["library", "entries/s", "relative"]);
+    for (i, (row, measurement)) in rows.iter().zip(&measurements).enumerate() {
+        let relative = measurement.events_per_second() / measurements[i / 2 * 2].events_per_second();
+        table.add([
+            row.name.clone(),
+            format_number(measurement.events_per_second()),
+            format!("{relative:.2}"),
+        ]);
     }
     table
 }
 
 /// Counts the bytes of the applied commands.
-struct Counter(u64);
+struct ByteCounter(u64);
 
-impl StateMachine for Counter {
+impl StateMachine for ByteCounter {
     /// Shared between copies, like the `Bytes` of raft-rs.
     type Command = Arc<[u8]>;
     type Output = ();
@@ -56,21 +64,21 @@ impl StateMachine for Counter {
     }
 }
 
-fn ours(batch: u64) -> u64 {
+fn run_whitewater_raft(batch_size: u64) -> u64 {
     let run = || -> Result<u64, BoxError> {
         let (ids, now) = ([0, 1, 2].map(NodeId), Duration::from_secs(5));
         let start = |id| {
             Builder::new(id, ids).snapshot_every(COMPACT_EVERY).start(
                 Duration::ZERO,
                 MemoryStorage::default(),
-                Counter(0),
+                ByteCounter(0),
             )
         };
         let mut nodes = ids.into_iter().map(start).collect::<Result<Vec<_>, _>>()?;
         let mut network = VecDeque::new();
         nodes[0].campaign(now)?;
-        for round in 0..=ENTRIES / batch {
-            for _ in (0..batch).filter(|_| round > 0) {
+        for round in 0..=ENTRIES / batch_size {
+            for _ in (0..batch_size).filter(|_| round > 0) {
                 nodes[0].propose(now, COMMAND.into())?;
             }
             loop {
@@ -91,10 +99,10 @@ fn ours(batch: u64) -> u64 {
         }
         Ok(nodes[0].state_machine().0)
     };
-    committed(run())
+    committed_count(run())
 }
 
-fn theirs(batch: u64) -> u64 {
+fn run_raft_rs(batch_size: u64) -> u64 {
     let run = || -> Result<u64, BoxError> {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let start = |id| {
@@ -112,8 +120,8 @@ fn theirs(batch: u64) -> u64 {
         let mut nodes = (1..=3).map(start).collect::<Result<Vec<_>, _>>()?;
         let (mut network, mut applied) = (VecDeque::new(), [0; 3]);
         nodes[0].campaign()?;
-        for round in 0..=ENTRIES / batch {
-            for _ in (0..batch).filter(|_| round > 0) {
+        for round in 0..=ENTRIES / batch_size {
+            for _ in (0..batch_size).filter(|_| round > 0) {
                 nodes[0].propose(Vec::new(), COMMAND.to_vec())?;
             }
             loop {
@@ -125,23 +133,23 @@ fn theirs(batch: u64) -> u64 {
                 }
                 network.drain(..).try_for_each(|message| nodes[message.to as usize - 1].step(message))?;
             }
-            if round.is_multiple_of(COMPACT_EVERY / batch) {
+            if round.is_multiple_of(COMPACT_EVERY / batch_size) {
                 nodes.iter().try_for_each(|node| node.store().wl().compact(node.raft.raft_log.applied))?;
             }
         }
         Ok(applied[0])
     };
-    committed(run())
+    committed_count(run())
 }
 
-/// One turn of raft-rs's loop. Returns the number of applied bytes.
+/// Handles one raft-rs `Ready`. Returns the number of bytes applied.
 fn handle_ready(node: &mut RawNode<MemStorage>, network: &mut VecDeque<Message>) -> Result<u64, BoxError> {
     if !node.has_ready() {
         return Ok(0);
     }
     let mut ready = node.ready();
     network.extend(ready.take_messages());
-    let before = ready.take_committed_entries();
+    let committed_entries = ready.take_committed_entries();
     let mut store = node.store().wl();
     store.append(ready.entries())?;
     if let Some(hard_state) = ready.hs() {
@@ -149,14 +157,18 @@ fn handle_ready(node: &mut RawNode<MemStorage>, network: &mut VecDeque<Message>)
     }
     drop(store);
     network.extend(ready.take_persisted_messages());
-    let mut light = node.advance(ready);
-    network.extend(light.take_messages());
-    let bytes = before.iter().chain(light.committed_entries()).map(|entry| entry.data.len() as u64).sum();
+    let mut light_ready = node.advance(ready);
+    network.extend(light_ready.take_messages());
+    let bytes = committed_entries
+        .iter()
+        .chain(light_ready.committed_entries())
+        .map(|entry| entry.data.len() as u64)
+        .sum();
     node.advance_apply();
     Ok(bytes)
 }
 
-fn committed(applied_bytes: Result<u64, BoxError>) -> u64 {
+fn committed_count(applied_bytes: Result<u64, BoxError>) -> u64 {
     let entries = applied_bytes.expect("nothing fails in memory") / COMMAND.len() as u64;
     assert_eq!(entries, ENTRIES);
     entries

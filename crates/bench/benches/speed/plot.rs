@@ -1,8 +1,8 @@
-//! The growth of the cost of an event as a picture: one panel a dial, a bar for each of its positions.
+//! Plots the cost per event as bar charts: one panel per parameter, one bar per value.
 
 use std::fmt::Write;
 
-/// One panel: a dial, and for each position of it the cost against that of the first.
+/// One bar chart: the cost at each value of a parameter, relative to the first value.
 #[derive(Debug)]
 pub(crate) struct Panel {
     pub(crate) title: &'static str,
@@ -11,9 +11,9 @@ pub(crate) struct Panel {
 
 const WIDTH: usize = 260;
 const HEIGHT: usize = 200;
-const FLOOR: usize = 150;
+const BASELINE_Y: usize = 150;
 
-/// All panels beside each other, as one SVG.
+/// Renders the panels side by side as one SVG.
 pub(crate) fn svg(panels: &[Panel]) -> String {
     let width = WIDTH * panels.len();
     let mut svg = format!(
@@ -21,29 +21,32 @@ pub(crate) fn svg(panels: &[Panel]) -> String {
 <rect width="{width}" height="{HEIGHT}" fill="white"/>
 "#
     );
-    for (n, panel) in panels.iter().enumerate() {
-        draw(&mut svg, n * WIDTH, panel);
+    for (i, panel) in panels.iter().enumerate() {
+        draw_panel(&mut svg, i * WIDTH, panel);
     }
     svg + "</svg>\n"
 }
 
-fn draw(svg: &mut String, left: usize, panel: &Panel) {
-    let highest = panel.bars.iter().map(|(_, cost)| *cost).fold(1.0, f64::max);
-    let step = (WIDTH - 30) / panel.bars.len().max(1);
+fn draw_panel(svg: &mut String, left: usize, panel: &Panel) {
+    let max_cost = panel.bars.iter().map(|(_, cost)| *cost).fold(1.0, f64::max);
+    let bar_spacing = (WIDTH - 30) / panel.bars.len().max(1);
     let _ = writeln!(svg, r#"<text x="{}" y="16" font-weight="bold">{}</text>"#, left + 15, panel.title);
-    for (n, (name, cost)) in panel.bars.iter().enumerate() {
-        let height = (cost / highest * 105.0) as usize;
-        let (x, y) = (left + 15 + n * step, FLOOR - height);
-        let (wide, middle) = (step - 6, x + (step - 6) / 2);
+    for (i, (name, cost)) in panel.bars.iter().enumerate() {
+        let height = (cost / max_cost * 105.0) as usize;
+        let (x, y) = (left + 15 + i * bar_spacing, BASELINE_Y - height);
+        let (bar_width, center_x) = (bar_spacing - 6, x + (bar_spacing - 6) / 2);
         let _ = writeln!(
             svg,
-            r##"<rect x="{x}" y="{y}" width="{wide}" height="{height}" fill="#4a7fb5"/>
-<text x="{middle}" y="{}" text-anchor="middle">{cost:.2}</text>
-<text x="{middle}" y="{}" text-anchor="middle">{name}</text>"##,
+            r##"<rect x="{x}" y="{y}" width="{bar_width}" height="{height}" fill="#4a7fb5"/>
+<text x="{center_x}" y="{}" text-anchor="middle">{cost:.2}</text>
+<text x="{center_x}" y="{}" text-anchor="middle">{name}</text>"##,
             y - 4,
-            FLOOR + 14
+            BASELINE_Y + 14
         );
     }
-    let (from, to) = (left + 10, left + WIDTH - 15);
-    let _ = writeln!(svg, r#"<line x1="{from}" y1="{FLOOR}" x2="{to}" y2="{FLOOR}" stroke="black"/>"#);
+    let (axis_start, axis_end) = (left + 10, left + WIDTH - 15);
+    let _ = writeln!(
+        svg,
+        r#"<line x1="{axis_start}" y1="{BASELINE_Y}" x2="{axis_end}" y2="{BASELINE_Y}" stroke="black"/>"#
+    );
 }

@@ -1,21 +1,21 @@
-//! Tables of figures, as plain text and as Markdown.
+//! Result tables, formatted as plain text or Markdown.
 
 use std::fmt::Write;
 
-/// A table with a title, and what is to be said about it.
+/// A table with a title and a description.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     pub(crate) title: String,
-    pub(crate) about: String,
-    head: Vec<String>,
+    pub(crate) description: String,
+    header: Vec<String>,
     rows: Vec<Vec<String>>,
 }
 
 impl Table {
     /// An empty table with these columns.
-    pub(crate) fn new(title: &str, about: &str, head: &[&str]) -> Self {
-        let head = head.iter().map(|cell| (*cell).to_owned()).collect();
-        Self { title: title.into(), about: about.into(), head, rows: Vec::new() }
+    pub(crate) fn new(title: &str, description: &str, header: &[&str]) -> Self {
+        let header = header.iter().map(|cell| (*cell).to_owned()).collect();
+        Self { title: title.into(), description: description.into(), header, rows: Vec::new() }
     }
 
     /// Adds a row.
@@ -23,10 +23,10 @@ impl Table {
         self.rows.push(cells.into_iter().collect());
     }
 
-    /// In columns of even width: the first to the left, the others to the right.
+    /// Formats the table as plain text, with the first column left-aligned and the rest right-aligned.
     pub(crate) fn text(&self) -> String {
         let mut text = format!("{}\n", self.title);
-        for row in std::iter::once(&self.head).chain(&self.rows) {
+        for row in std::iter::once(&self.header).chain(&self.rows) {
             for (column, cell) in row.iter().enumerate() {
                 let width = self.width(column);
                 let padding = " ".repeat(width - cell.chars().count());
@@ -40,28 +40,34 @@ impl Table {
         text
     }
 
-    /// As a section of a page.
+    /// Formats the table as a Markdown section.
     pub(crate) fn markdown(&self) -> String {
-        let line = |cells: &[String]| format!("| {} |\n", cells.join(" | "));
-        let rule: Vec<String> =
-            (0..self.head.len()).map(|n| if n == 0 { "---" } else { "---:" }.into()).collect();
-        let rows: String = self.rows.iter().map(|row| line(row)).collect();
-        format!("## {}\n\n{}\n\n{}{}{rows}\n", self.title, self.about, line(&self.head), line(&rule))
+        let format_row = |cells: &[String]| format!("| {} |\n", cells.join(" | "));
+        let separator: Vec<String> =
+            (0..self.header.len()).map(|column| if column == 0 { "---" } else { "---:" }.into()).collect();
+        let rows: String = self.rows.iter().map(|row| format_row(row)).collect();
+        format!(
+            "## {}\n\n{}\n\n{}{}{rows}\n",
+            self.title,
+            self.description,
+            format_row(&self.header),
+            format_row(&separator)
+        )
     }
 
     fn width(&self, column: usize) -> usize {
-        let cells = std::iter::once(&self.head).chain(&self.rows).filter_map(|row| row.get(column));
+        let cells = std::iter::once(&self.header).chain(&self.rows).filter_map(|row| row.get(column));
         cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
     }
 }
 
-/// A figure with as many digits as mean something.
-pub(crate) fn number(figure: f64) -> String {
-    match figure {
-        _ if figure >= 1e6 => format!("{:.1} M", figure / 1e6),
-        _ if figure >= 100.0 => format!("{figure:.0}"),
-        _ if figure == figure.trunc() => format!("{figure:.0}"),
-        _ if figure >= 10.0 => format!("{figure:.1}"),
-        _ => format!("{figure:.2}"),
+/// Formats a number with only its significant digits.
+pub(crate) fn format_number(value: f64) -> String {
+    match value {
+        _ if value >= 1e6 => format!("{:.1} M", value / 1e6),
+        _ if value >= 100.0 => format!("{value:.0}"),
+        _ if value == value.trunc() => format!("{value:.0}"),
+        _ if value >= 10.0 => format!("{value:.1}"),
+        _ => format!("{value:.2}"),
     }
 }

@@ -6,15 +6,16 @@ use std::rc::Rc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 use turmoil::net::UdpSocket;
-use whitewater_scenario::chance::mix;
+use whitewater_scenario::draws::mix;
 
 const NODES: u64 = 5;
 const PORT: u16 = 7000;
 const HEARTBEAT: Duration = Duration::from_millis(50);
 
-/// What the hosts share. A datagram carries the position of its message, and an empty one is a client request.
+/// State shared by all hosts. A datagram carries an index into `messages`; an empty datagram is a
+/// client request.
 #[derive(Default)]
-struct Shared {
+struct SharedState {
     messages: RefCell<Vec<Message>>,
     leader: Cell<u64>,
     committed: Cell<u64>,
@@ -28,16 +29,16 @@ pub(crate) fn commits(seconds: u64, rate: u32) -> u64 {
         .max_message_latency(Duration::from_millis(10))
         .rng_seed(1)
         .build();
-    let shared = Rc::new(Shared::default());
+    let shared = Rc::new(SharedState::default());
     for id in 0..NODES {
         let shared = Rc::clone(&shared);
         sim.host(format!("n{id}"), move || serve(id, Rc::clone(&shared)));
     }
-    let observed = Rc::clone(&shared);
+    let client_state = Rc::clone(&shared);
     sim.client("client", async move {
         let (socket, hosts) = (UdpSocket::bind(("0.0.0.0", PORT)).await?, hosts());
         for _ in 0..seconds * u64::from(rate) {
-            socket.send_to(&[], hosts[observed.leader.get() as usize]).await?;
+            socket.send_to(&[], hosts[client_state.leader.get() as usize]).await?;
             sleep(Duration::from_secs(1) / rate).await;
         }
         Ok(())
@@ -50,7 +51,7 @@ fn hosts() -> Vec<(std::net::IpAddr, u16)> {
     (0..NODES).map(|id| (turmoil::lookup(format!("n{id}")), PORT)).collect()
 }
 
-async fn serve(id: u64, shared: Rc<Shared>) -> turmoil::Result {
+async fn serve(id: u64, shared: Rc<SharedState>) -> turmoil::Result {
     let (socket, hosts) = (UdpSocket::bind(("0.0.0.0", PORT)).await?, hosts());
     let mut config = ClusterConfig::new();
     config.voters.extend((0..NODES).map(NodeId::new));
@@ -63,8 +64,10 @@ async fn serve(id: u64, shared: Rc<Shared>) -> turmoil::Result {
                 Action::BroadcastMessage(message) => (node.peers().collect(), message),
                 Action::SendMessage(to, message) => (vec![to], message),
                 Action::SetElectionTimeout => {
-                    let random = Duration::from_millis(150 + mix(id, node.current_term().get()) % 150);
-                    deadline = Instant::now() + if node.role() == Role::Leader { HEARTBEAT } else { random };
+                    let election_timeout =
+                        Duration::from_millis(150 + mix(id, node.current_term().get()) % 150);
+                    deadline = Instant::now()
+                        + if node.role() == Role::Leader { HEARTBEAT } else { election_timeout };
                     continue;
                 }
                 Action::SaveCurrentTerm

@@ -1,36 +1,35 @@
-//! The page that holds the simulated figure against the published one.
+//! The Markdown page that compares the simulated figure 16 with the published one.
 //!
-//! It knows numbers that are there, and not how they were obtained.
+//! It only formats results, and does not depend on how they were measured.
 
-use whitewater_report::figure::{Line, centres, distributions};
+use whitewater_report::figure::{Line, distribution_table, median_mean_table};
 
-/// What the page shows.
-pub(crate) struct Page<'a> {
-    /// The figure, in the order of its lines.
+/// The results shown on the page.
+pub(crate) struct ComparisonPage<'a> {
+    /// The lines of figure 16, in the paper's order.
     pub(crate) lines: &'a [Line<'a>],
-    /// The lines with hardly any randomness, under different disks; the first row is the figure's own.
+    /// The narrow timeout ranges under different disk models. The first row is the baseline.
     pub(crate) narrow: Vec<Row<'a>>,
-    /// The other lines under other circumstances; the first row is the figure's own.
+    /// The other timeout ranges under different configurations. The first row is the baseline.
     pub(crate) wide: Vec<Row<'a>>,
 }
 
-/// Some lines under the same circumstances.
+/// Lines of the figure that were measured with the same configuration.
 pub(crate) struct Row<'a> {
-    /// Which.
+    /// A description of the configuration.
     pub(crate) name: &'static str,
-    /// The lines.
     pub(crate) lines: Vec<Line<'a>>,
 }
 
 impl Row<'_> {
-    /// What a legend calls each of its lines.
+    /// The legend label of each line.
     pub(crate) fn labels(&self) -> Vec<String> {
-        let writes = self.name.trim_start_matches("writes of ").split(',').next().unwrap_or_default();
-        self.lines.iter().map(|line| format!("{}, {writes}", line.published.line)).collect()
+        let write_latency = self.name.trim_start_matches("writes of ").split(',').next().unwrap_or_default();
+        self.lines.iter().map(|line| format!("{}, {write_latency}", line.published.line)).collect()
     }
 }
 
-const HEAD: &str = "# Figure 16 of the extended Raft paper, simulated
+const INTRO_TEXT: &str = "# Figure 16 of the extended Raft paper, simulated
 
 Section 9.3 of the extended paper measures how long a five-node cluster takes to detect and replace a
 crashed leader, for ten election timeout ranges. This page repeats the experiment in the simulator, with
@@ -48,7 +47,7 @@ p90, p99 and max.
 
 ";
 
-const MODEL: &str = "
+const MODEL_TEXT: &str = "
 ## Setup
 
 As in the paper, there are five nodes, and the leader broadcasts heartbeats at half the minimum election
@@ -75,7 +74,7 @@ simulated p90 is 25% above the published one.
 
 ";
 
-const NARROW: &str = "
+const NARROW_INTRO_TEXT: &str = "
 ## Sensitivity of the narrow ranges
 
 With little or no randomness in the timeouts, only differences in disk and network latency resolve a split
@@ -85,7 +84,7 @@ elections:
 
 ";
 
-const NARROW_END: &str = "
+const NARROW_OUTRO_TEXT: &str = "
 ![The three narrow ranges with three write latency distributions](figure-16-narrow.svg)
 
 The published median of 41 s for 150-150 requires write latencies within half a millisecond of each other,
@@ -95,7 +94,7 @@ the write. The simulation therefore does not claim to reproduce these three rang
 
 ";
 
-const WIDE: &str = "## Sensitivity of the other ranges
+const WIDE_TEXT: &str = "## Sensitivity of the other ranges
 
 These results depend mainly on the election timeouts. Broadcast time matters when it approaches the width of
 the timeout range. In the nine-node cluster, four nodes start with empty logs, and four of the eight
@@ -103,25 +102,25 @@ survivors can win. The paper reports that its results for nine nodes are similar
 
 ";
 
-impl Page<'_> {
+impl ComparisonPage<'_> {
     /// The page as Markdown.
     pub(crate) fn markdown(&self) -> String {
-        let centre = |rows: &[Row<'_>]| {
+        let summary_table = |rows: &[Row<'_>]| {
             let rows: Vec<_> = rows.iter().map(|row| (row.name, row.lines.clone())).collect();
-            centres(&rows)
+            median_mean_table(&rows)
         };
         [
-            HEAD,
-            &centre(&self.wide[..1]),
+            INTRO_TEXT,
+            &summary_table(&self.wide[..1]),
             "\nPercentages are differences from the published values. The full distributions, in ms:\n\n",
-            &distributions(self.lines),
-            MODEL.trim_end(),
+            &distribution_table(self.lines),
+            MODEL_TEXT.trim_end(),
             "\n",
-            NARROW,
-            &centre(&self.narrow),
-            NARROW_END,
-            WIDE,
-            &centre(&self.wide),
+            NARROW_INTRO_TEXT,
+            &summary_table(&self.narrow),
+            NARROW_OUTRO_TEXT,
+            WIDE_TEXT,
+            &summary_table(&self.wide),
         ]
         .concat()
     }

@@ -1,9 +1,9 @@
-//! The causal trail of a finding: the kinds of the steps that led to it, from the latest to the earliest, one word for
-//! each step.
+//! The causal trail of a violation: one label per step that led to it, latest first.
 //!
-//! Every step has one cause: the step that sent its message, set its timer or asked for its sync. The trail follows
-//! these causes and ends at an event that happens in any run, such as a timeout, a request or an AppendEntries, or
-//! before a word that it already contains. So failures of the same kind have the same trail, even if their runs differ.
+//! Every step has one cause: the step that sent its message, set its timer or requested its fsync.
+//! The trail follows these causes. It ends at a root event that occurs in any run, such as a
+//! timeout, a request or an AppendEntries, or before a label would repeat. Failures of the same
+//! kind therefore have the same trail, even if their runs differ.
 
 use crate::causes::steps::causes;
 use whitewater_check::finding::Finding;
@@ -12,37 +12,42 @@ use whitewater_check::property::Property;
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::stall::Stall;
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
-/// Every event that can begin a step, and its word.
-const WORDS: [(What, &str); 12] = [
-    (What::Received(Kind::RequestVote), "request_vote"),
-    (What::Received(Kind::RequestVoteReply), "request_vote_reply"),
-    (What::Received(Kind::AppendEntries), "append_entries"),
-    (What::Received(Kind::AppendEntriesReply), "append_entries_reply"),
-    (What::Received(Kind::InstallSnapshot), "install_snapshot"),
-    (What::Received(Kind::Other), "message"),
-    (What::ElectionTimeout, "election_timeout"),
-    (What::Interval, "interval"),
-    (What::Requested, "request"),
-    (What::Durable, "durable"),
-    (What::Failed, "disk_failed"),
-    (What::Started, "start"),
+#[doc(hidden)]
+pub use crate::compat::trail::*;
+
+/// Every event that can begin a step, and its label.
+const EVENT_LABELS: [(RecordKind, &str); 12] = [
+    (RecordKind::Received(Kind::RequestVote), "request_vote"),
+    (RecordKind::Received(Kind::RequestVoteReply), "request_vote_reply"),
+    (RecordKind::Received(Kind::AppendEntries), "append_entries"),
+    (RecordKind::Received(Kind::AppendEntriesReply), "append_entries_reply"),
+    (RecordKind::Received(Kind::InstallSnapshot), "install_snapshot"),
+    (RecordKind::Received(Kind::Other), "message"),
+    (RecordKind::ElectionTimeout, "election_timeout"),
+    (RecordKind::Interval, "interval"),
+    (RecordKind::Requested, "request"),
+    (RecordKind::Durable, "durable"),
+    (RecordKind::Failed, "disk_failed"),
+    (RecordKind::Started, "start"),
 ];
 
-/// The events that end a trail. They occur in any run, so what came before says little about the failure.
-const BEGINNINGS: [&str; 6] =
+/// The events that end a trail. They occur in any run, so their causes say little about the
+/// failure.
+const ROOT_LABELS: [&str; 6] =
     ["append_entries", "install_snapshot", "election_timeout", "interval", "request", "start"];
 
-/// The first word of the trail of an unmet expectation.
-pub(crate) const EXPECTATION: &str = "expectation";
+/// The first label in the trail of an unmet expectation.
+pub(crate) const EXPECTATION_LABEL: &str = "expectation";
 
-/// The kinds of expectation that get a capsule each, as scenario files name them. All others share one.
-const EXPECTATIONS: [&str; 6] =
+/// The expectation kinds that each get their own capsule, by their names in scenario files. All
+/// other kinds share one.
+const EXPECTATION_KINDS: [&str; 6] =
     ["violates", "leader_within", "committed_at_least", "finally", "sometimes", "never"];
 
-/// The stalls that form a kind of failure each, with the only word of their trails.
-const STALLS: [(Stall, &str); 5] = [
+/// The stalls that each form their own failure group, with the single label of their trail.
+const STALL_LABELS: [(Stall, &str); 5] = [
     (Stall::Joint, "joint_consensus"),
     (Stall::Change, "membership_change"),
     (Stall::Transfer, "transfer"),
@@ -52,8 +57,8 @@ const STALLS: [(Stall, &str); 5] = [
 
 /// The trail of an unmet expectation of this kind.
 #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds share one trail")]
-pub(crate) fn of_expectation(kind: ExpectationKind<'_>) -> Vec<&'static str> {
-    let [violates, leader_within, committed_at_least, finally, sometimes, never] = EXPECTATIONS;
+pub(crate) fn expectation_trail(kind: ExpectationKind<'_>) -> Vec<&'static str> {
+    let [violates, leader_within, committed_at_least, finally, sometimes, never] = EXPECTATION_KINDS;
     let word = match kind {
         ExpectationKind::Violation(_) => Some(violates),
         ExpectationKind::LeaderWithin(_) => Some(leader_within),
@@ -63,56 +68,61 @@ pub(crate) fn of_expectation(kind: ExpectationKind<'_>) -> Vec<&'static str> {
         ExpectationKind::Condition(Quantifier::Never, _) => Some(never),
         _ => None,
     };
-    [EXPECTATION].into_iter().chain(word).collect()
+    [EXPECTATION_LABEL].into_iter().chain(word).collect()
 }
 
-/// The trail of a finding, latest first. It is empty for properties that are not about a single step, such as the
-/// answers that clients get or a cluster that does not recover. For another stall it names what was stuck.
+/// The causal trail of a violation, latest first. Empty for properties that are not tied to a
+/// single step, such as client responses or a cluster that does not recover. For other stalls, it
+/// names what was stuck.
 #[must_use]
 pub fn trail(trace: &[Record], finding: &Finding) -> Vec<&'static str> {
     use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress, StepsDownInTime};
     if finding.property == Progress {
-        return STALLS
+        return STALL_LABELS
             .into_iter()
             .filter(|(stall, _)| *stall == Stall::of(finding))
-            .map(|(_, word)| word)
+            .map(|(_, label)| label)
             .collect();
     }
-    let is_of_none = matches!(
+    let has_no_step = matches!(
         finding.property,
         AcknowledgedMeansKept | FreshReads | Linearizability | LogOrder | StepsDownInTime
     );
-    if is_of_none { Vec::new() } else { trail_of_step(trace, finding.at.step) }
+    if has_no_step { Vec::new() } else { trail_of_step(trace, finding.at.step) }
 }
 
 fn trail_of_step(trace: &[Record], step: u32) -> Vec<&'static str> {
-    let mut words = Vec::new();
+    let mut labels = Vec::new();
     for (_, event) in causes(trace, step) {
-        let Some(word) = word(event.what).filter(|word| !words.contains(word)) else { break };
-        words.push(word);
-        if BEGINNINGS.contains(&word) {
+        let Some(label) = event_label(event.what).filter(|label| !labels.contains(label)) else { break };
+        labels.push(label);
+        if ROOT_LABELS.contains(&label) {
             break;
         }
     }
-    words
+    labels
 }
 
-/// Returns this text as a word of a trail, if it is one.
+/// Returns the static trail label that equals this text, if there is one.
 #[must_use]
-pub fn known(text: &str) -> Option<&'static str> {
-    WORDS
+pub fn parse_label(text: &str) -> Option<&'static str> {
+    EVENT_LABELS
         .into_iter()
-        .map(|(_, word)| word)
-        .chain([EXPECTATION])
-        .chain(EXPECTATIONS)
-        .chain(STALLS.map(|(_, word)| word))
-        .find(|word| *word == text)
+        .map(|(_, label)| label)
+        .chain([EXPECTATION_LABEL])
+        .chain(EXPECTATION_KINDS)
+        .chain(STALL_LABELS.map(|(_, label)| label))
+        .find(|label| *label == text)
 }
 
-/// The word for the event that begins a step. `None` for events that do not begin a step.
-fn word(what: What) -> Option<&'static str> {
-    let what = if let What::Received(Kind::Named(_)) = what { What::Received(Kind::Other) } else { what };
-    WORDS.into_iter().find(|(event, _)| *event == what).map(|(_, word)| word)
+/// The label of an event that begins a step. `None` for other events.
+fn event_label(kind: RecordKind) -> Option<&'static str> {
+    let kind = if let RecordKind::Received(Kind::Named(_)) = kind {
+        RecordKind::Received(Kind::Other)
+    } else {
+        kind
+    };
+    EVENT_LABELS.into_iter().find(|(event, _)| *event == kind).map(|(_, label)| label)
 }
 
 #[cfg(test)]
@@ -120,22 +130,22 @@ mod tests {
     use super::*;
     use whitewater_check::types::{At, NodeId};
 
-    fn record(step: u32, cause: u32, what: What) -> Record {
+    fn record(step: u32, cause: u32, kind: RecordKind) -> Record {
         let node = NodeId(0);
-        Record { time: 0, step, cause, term: 0, a: 0, b: 0, node, peer: node, what }
+        Record { time: 0, step, cause, term: 0, a: 0, b: 0, node, peer: node, what: kind }
     }
 
     #[test]
-    fn causes_are_followed_to_what_comes_in_any_case() {
+    fn trail_follows_causes_back_to_a_root_event() {
         let trace = [
-            record(1, 0, What::Started),
-            record(2, 0, What::Started),
-            record(3, 1, What::ElectionTimeout),
-            record(3, 0, What::Sent(Kind::RequestVote)),
-            record(4, 3, What::Received(Kind::RequestVote)),
-            record(4, 9, What::Applied),
-            record(6, 4, What::Received(Kind::AppendEntries)),
-            record(7, 6, What::Received(Kind::AppendEntriesReply)),
+            record(1, 0, RecordKind::Started),
+            record(2, 0, RecordKind::Started),
+            record(3, 1, RecordKind::ElectionTimeout),
+            record(3, 0, RecordKind::Sent(Kind::RequestVote)),
+            record(4, 3, RecordKind::Received(Kind::RequestVote)),
+            record(4, 9, RecordKind::Applied),
+            record(6, 4, RecordKind::Received(Kind::AppendEntries)),
+            record(7, 6, RecordKind::Received(Kind::AppendEntriesReply)),
         ];
         assert_eq!(trail_of_step(&trace, 4), ["request_vote", "election_timeout"]);
         assert_eq!(trail_of_step(&trace, 7), ["append_entries_reply", "append_entries"]);
@@ -144,14 +154,14 @@ mod tests {
     }
 
     #[test]
-    fn a_trail_ends_where_a_word_comes_again() {
-        let syncs: Vec<Record> = (1..100).map(|step| record(step, step - 1, What::Durable)).collect();
+    fn trail_ends_before_a_repeated_event_kind() {
+        let syncs: Vec<Record> = (1..100).map(|step| record(step, step - 1, RecordKind::Durable)).collect();
         assert_eq!(trail_of_step(&syncs, 99), ["durable"]);
     }
 
     #[test]
-    fn what_is_looked_for_between_steps_has_no_trail() {
-        let trace = [record(1, 0, What::Started), record(2, 1, What::ElectionTimeout)];
+    fn properties_not_tied_to_a_step_have_an_empty_trail() {
+        let trace = [record(1, 0, RecordKind::Started), record(2, 1, RecordKind::ElectionTimeout)];
         let at = At { time: 0, step: 2, node: NodeId(0) };
         let trail_of = |property| trail(&trace, &Finding { property, at, facts: Vec::new() });
         assert_eq!(trail_of(Property::LeaderCompleteness), ["election_timeout"]);
@@ -163,16 +173,16 @@ mod tests {
 
     #[test]
     fn each_kind_of_stall_has_its_own_trail() {
-        for (stall, word) in STALLS {
+        for (stall, label) in STALL_LABELS {
             let facts = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
             let finding = Finding { property: Property::Progress, at: At::default(), facts };
-            assert_eq!((trail(&[], &finding), known(word)), (vec![word], Some(word)));
+            assert_eq!((trail(&[], &finding), parse_label(label)), (vec![label], Some(label)));
         }
     }
 
     #[test]
-    fn words_are_known_again() {
-        assert_eq!(known("interval"), Some("interval"));
-        assert_eq!(known("heartbeat"), None);
+    fn parse_label_accepts_only_known_labels() {
+        assert_eq!(parse_label("interval"), Some("interval"));
+        assert_eq!(parse_label("heartbeat"), None);
     }
 }

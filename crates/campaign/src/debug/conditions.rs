@@ -1,12 +1,12 @@
-//! Breakpoints on conditions that a [`Trap`] cannot represent, and input that can set them.
+//! Breakpoints on conditions that a [`Breakpoint`] cannot represent, and input that can set them.
 
-use crate::debug::breakpoints::{Trap, condition};
-use crate::debug::command::{Command, Verb};
+use crate::debug::breakpoints::{Breakpoint, parse_condition};
+use crate::debug::command::{Command, CommandSpec};
 use crate::debug::recording::rising_edges;
-use crate::debug::{Answer, ConditionBreak, Debugger};
-use whitewater_scenario::predicate::{Condition, Mistake};
+use crate::debug::{ConditionBreak, Debugger, Response};
+use whitewater_scenario::predicate::{Condition, SyntaxError};
 
-/// Anything that the user can type. The extensible successor of [`Command`].
+/// A line of debugger input. Unlike [`Command`], this enum can gain variants.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Input {
@@ -28,12 +28,13 @@ impl Input {
     /// # Errors
     ///
     /// Returns an error if the line is not a command.
-    pub fn parse(line: &str, nodes: u8) -> Result<Option<Self>, Mistake> {
+    pub fn parse(line: &str, nodes: u8) -> Result<Option<Self>, SyntaxError> {
         match line.trim_start().split_once(char::is_whitespace) {
-            Some((verb, rest)) if Verb::named(verb) == Verb::named("break") => {
+            Some((verb, rest)) if CommandSpec::find(verb) == CommandSpec::find("break") => {
                 let text = rest.trim_start();
-                let placed = |error: Mistake| Mistake { at: line.len() - text.len() + error.at, ..error };
-                Self::breakpoint(text, nodes).map(Some).map_err(placed)
+                let adjust_offset =
+                    |error: SyntaxError| SyntaxError { at: line.len() - text.len() + error.at, ..error };
+                Self::breakpoint(text, nodes).map(Some).map_err(adjust_offset)
             }
             _ => Ok(Command::parse(line, nodes)?.map(Self::Command)),
         }
@@ -43,23 +44,23 @@ impl Input {
     ///
     /// # Errors
     ///
-    /// Returns an error if the text is neither a condition nor a value that changes.
-    pub fn breakpoint(text: &str, nodes: u8) -> Result<Self, Mistake> {
-        match condition(text, nodes) {
+    /// Returns an error if the text is neither a condition nor of the form `VALUE changes`.
+    pub fn breakpoint(text: &str, nodes: u8) -> Result<Self, SyntaxError> {
+        match parse_condition(text, nodes) {
             Ok(condition) if condition.as_predicate().is_none() => Ok(Self::BreakWhen(condition)),
-            _ => Ok(Command::Break(Trap::parse(text, nodes)?).into()),
+            _ => Ok(Command::Break(Breakpoint::parse(text, nodes)?).into()),
         }
     }
 }
 
 impl Debugger {
-    /// Like [`Debugger::obey`]. Answers omit the [`Debugger::condition_breaks`].
-    pub fn execute(&mut self, input: &Input) -> Answer {
+    /// Like [`Debugger::dispatch`]. Answers omit the [`Debugger::condition_breaks`].
+    pub fn execute(&mut self, input: &Input) -> Response {
         match input {
-            Input::Command(command) => self.obey(command),
-            Input::BreakWhen(condition) => {
-                self.break_when(condition).map_or_else(Answer::Cannot, |()| Answer::Breaks(Vec::new()))
-            }
+            Input::Command(command) => self.dispatch(command),
+            Input::BreakWhen(condition) => self
+                .add_condition_break(condition)
+                .map_or_else(Response::Cannot, |()| Response::Breaks(Vec::new())),
         }
     }
 
@@ -69,32 +70,35 @@ impl Debugger {
         &self.condition_breaks
     }
 
-    fn break_when(&mut self, condition: &Condition) -> Result<(), String> {
+    fn add_condition_break(&mut self, condition: &Condition) -> Result<(), String> {
         let is_unknown = |id: &&str| self.plan.actions().all(|entry| entry.id() != Some(*id));
         if let Some(id) = condition.ids().into_iter().find(is_unknown) {
             return Err(format!("no timeline entry has the ID `{id}`"));
         }
-        if self.condition_breaks.iter().all(|one| one.condition != *condition) {
-            let moments = self.moments_of(condition.clone())?;
-            self.numbered += 1;
-            let (number, condition) = (self.numbered, condition.clone());
+        if self.condition_breaks.iter().all(|breakpoint| breakpoint.condition != *condition) {
+            let moments = self.stops_where_true(condition.clone())?;
+            self.last_number += 1;
+            let (number, condition) = (self.last_number, condition.clone());
             self.condition_breaks.push(ConditionBreak { number, condition, moments });
         }
         Ok(())
     }
 
-    /// Finds the moments of all conditions again, after a change to the run.
+    /// Recomputes the hits of all conditional breakpoints after the run was edited.
     pub(super) fn refresh_condition_breaks(&mut self) -> Result<(), String> {
-        for place in 0..self.condition_breaks.len() {
-            let condition = self.condition_breaks[place].condition.clone();
-            self.condition_breaks[place].moments = self.moments_of(condition)?;
+        for i in 0..self.condition_breaks.len() {
+            let condition = self.condition_breaks[i].condition.clone();
+            self.condition_breaks[i].moments = self.stops_where_true(condition)?;
         }
         Ok(())
     }
 
-    fn moments_of(&mut self, condition: Condition) -> Result<Vec<usize>, String> {
-        let scenes = rising_edges(self.runner.as_mut(), self.plan.clone(), self.stop_early, condition)
-            .map_err(|refusal| refusal.to_string())?;
-        Ok(scenes.into_iter().map(|scene| self.recording.first(|moment| moment.scene >= scene)).collect())
+    fn stops_where_true(&mut self, condition: Condition) -> Result<Vec<usize>, String> {
+        let state_numbers = rising_edges(self.runner.as_mut(), self.plan.clone(), self.stop_early, condition)
+            .map_err(|error| error.to_string())?;
+        Ok(state_numbers
+            .into_iter()
+            .map(|state_number| self.stop_index.first_stop_where(|stop| stop.state_number >= state_number))
+            .collect())
     }
 }

@@ -1,129 +1,139 @@
-//! Changes to a recorded run. Each change adds an act to the plan, and the changed plan is run and recorded again.
+//! Edits to a recorded run. Each edit adds an action to the plan, which is then rerun and recorded.
 //!
-//! The act is due one nanosecond after the moment at which the user asked for it. So the run up to that moment stays
-//! the same, and the act comes before the next event. Events at the same virtual time belong to the moment.
+//! The action is scheduled one nanosecond after the current stop. The run is therefore unchanged up
+//! to that stop, and the action precedes the next event. Events with the same virtual time count as
+//! part of the stop.
 
-use crate::debug::causes::Airborne;
-use crate::debug::command::Meddling;
+use crate::debug::causes::InFlightMessage;
+use crate::debug::command::MessageEdit;
 use crate::debug::recording::record;
-use crate::debug::{Answer, Debugger};
-use crate::failures::capsule::found;
-use crate::recording::tape::left;
-use crate::why::judge_alone;
+use crate::debug::{Debugger, Response};
+use crate::failures::capsule::recorded_failure;
+use crate::recording::indexed_trace::sent_kind;
+use crate::why::evaluate_single_run;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::plan::{Act, Due, Interference, MessagePick, Plan, TimelineAct};
+use whitewater_scenario::plan::{Action, Interference, MessageFilter, Plan, TimelineEntry, Trigger};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
 /// A change that the user made to the recorded run.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Edit {
-    /// The act that is added to the timeline.
-    act: TimelineAct,
-    /// The moment at which the user made the change. Undo returns to it.
-    moment: usize,
-    /// The number of steps before that moment.
+    /// The entry added to the timeline.
+    entry: TimelineEntry,
+    /// The stop at which the user made the edit. Undo returns to it.
+    stop: usize,
+    /// The number of steps before that stop.
     pub(crate) step: u32,
 }
 
 impl Debugger {
-    /// Applies an act to the cluster right after the current moment.
-    pub(crate) fn act(&mut self, act: &Act, lasts: Option<Nanos>) -> Answer {
-        let at = self.moment().time + 1;
-        self.edit(act.clone(), at, lasts, |debugger| {
+    /// Applies an action to the cluster right after the current stop.
+    pub(crate) fn action(&mut self, action: &Action, duration: Option<Nanos>) -> Response {
+        let at = self.current_stop().time + 1;
+        self.apply_edit(action.clone(), at, duration, |debugger| {
             let number = debugger.plan.actions().count() as u32;
-            let is_it = |record: &Record| record.time == at && record.event() == TraceEvent::Act { number };
-            let trace = &debugger.recording.verdict.trace;
-            let place = trace.iter().position(is_it)?;
-            // A rule for messages leaves no record until one is sent.
-            let is_rule = matches!(act, Act::Intercept(..));
-            let comes_of_it = |record: &Record| record.time == at && (is_rule || record.what != What::Act);
-            trace.iter().any(comes_of_it).then(|| debugger.recording.first(|moment| moment.noted > place))
+            let is_action_record =
+                |record: &Record| record.time == at && record.event() == TraceEvent::Act { number };
+            let trace = &debugger.stop_index.verdict.trace;
+            let position = trace.iter().position(is_action_record)?;
+            // An intercept rule leaves no record of its effect until a matching message is sent.
+            let is_rule = matches!(action, Action::Intercept(..));
+            let is_effect =
+                |record: &Record| record.time == at && (is_rule || record.what != RecordKind::Act);
+            trace
+                .iter()
+                .any(is_effect)
+                .then(|| debugger.stop_index.first_stop_where(|stop| stop.noted > position))
         })
     }
 
-    /// Changes the fate of the message with this number. The message must be on its way.
-    pub(crate) fn meddle(&mut self, meddling: Meddling, number: usize) -> Answer {
-        let flying = match self.net() {
-            Ok(flying) => flying,
-            Err(why) => return Answer::Cannot(why),
+    /// Drops, holds or delivers the in-flight message with this number.
+    pub(crate) fn edit_message(&mut self, edit: MessageEdit, number: usize) -> Response {
+        let in_flight = match self.in_flight() {
+            Ok(in_flight) => in_flight,
+            Err(reason) => return Response::Cannot(reason),
         };
-        let Some(Airborne { place, flight, .. }) = flying.into_iter().find(|one| one.number == number) else {
-            return Answer::Cannot(format!("message {number} is not in flight; see `net`"));
+        let Some(InFlightMessage { place: position, flight, .. }) =
+            in_flight.into_iter().find(|message| message.number == number)
+        else {
+            return Response::Cannot(format!("message {number} is not in flight; see `net`"));
         };
-        let (pick, sent) = self.address(place);
-        let now = self.moment().time + 1;
-        let interference = match (meddling, flight.copy) {
-            (Meddling::Drop, false) => Interference::Drop,
-            (Meddling::Hold, false) => Interference::Hold,
-            (Meddling::Deliver, false) => Interference::Delay(now - sent),
-            (Meddling::Deliver, true) => Interference::Duplicate(now - sent),
-            (Meddling::Drop | Meddling::Hold, true) => {
-                return Answer::Cannot(format!(
+        let (selector, sent_at) = self.message_selector(position);
+        let now = self.current_stop().time + 1;
+        let interference = match (edit, flight.copy) {
+            (MessageEdit::Drop, false) => Interference::Drop,
+            (MessageEdit::Hold, false) => Interference::Hold,
+            (MessageEdit::Deliver, false) => Interference::Delay(now - sent_at),
+            (MessageEdit::Deliver, true) => Interference::Duplicate(now - sent_at),
+            (MessageEdit::Drop | MessageEdit::Hold, true) => {
+                return Response::Cannot(format!(
                     "message {number} was already delivered; only `deliver` works on its duplicate"
                 ));
             }
         };
-        let past = happened(self.past());
-        let noted = self.moment().noted;
-        self.edit(Act::Intercept(pick, interference), sent, None, |debugger| {
-            let trace = &debugger.recording.verdict.trace;
-            // The act has a record of its own, which stands before the record of the message.
-            let told = trace.get(place + 1)?.what;
-            if trace.get(..=noted).map(happened)? != past {
+        let past = stable_records(self.trace_so_far());
+        let trace_len = self.current_stop().noted;
+        self.apply_edit(Action::Intercept(selector, interference), sent_at, None, |debugger| {
+            let trace = &debugger.stop_index.verdict.trace;
+            // The action's own record precedes the message's record and shifts it by one.
+            let record_kind = trace.get(position + 1)?.what;
+            if trace.get(..=trace_len).map(stable_records)? != past {
                 return None;
             }
             let arrives = |record: &Record| (record.time, record.node) == (now, flight.to);
-            match meddling {
-                Meddling::Drop | Meddling::Hold => matches!(told, What::Dropped(_) | What::Held(_))
-                    .then(|| debugger.recording.first(|moment| moment.noted > noted)),
-                Meddling::Deliver => trace[noted..]
+            match edit {
+                MessageEdit::Drop | MessageEdit::Hold => {
+                    matches!(record_kind, RecordKind::Dropped(_) | RecordKind::Held(_))
+                        .then(|| debugger.stop_index.first_stop_where(|stop| stop.noted > trace_len))
+                }
+                MessageEdit::Deliver => trace[trace_len..]
                     .iter()
                     .any(arrives)
-                    .then(|| debugger.recording.first(|moment| moment.time >= now)),
+                    .then(|| debugger.stop_index.first_stop_where(|stop| stop.time >= now)),
             }
         })
     }
 
-    /// Returns how an act can pick the message that was sent in the record at `place`, and the time of its sending. The
-    /// act is due at that time.
-    fn address(&self, place: usize) -> (MessagePick, Nanos) {
-        let trace = &self.recording.verdict.trace;
-        let Record { time, node: from, peer: to, term, .. } = trace[place];
-        let kind = |record: &Record| left(record.what).map(|(kind, _)| kind);
-        let alike = |record: &&Record| {
+    /// Returns a selector for the message whose send record is at this trace position, and its send
+    /// time. The intercept action must be scheduled at that time.
+    fn message_selector(&self, position: usize) -> (MessageFilter, Nanos) {
+        let trace = &self.stop_index.verdict.trace;
+        let Record { time, node: from, peer: to, term, .. } = trace[position];
+        let kind = |record: &Record| sent_kind(record.what).map(|(kind, _)| kind);
+        let is_similar = |record: &&Record| {
             (record.time, record.node, record.peer, record.term) == (time, from, to, term)
-                && kind(record) == kind(&trace[place])
+                && kind(record) == kind(&trace[position])
         };
-        let nth = trace[..=place].iter().filter(alike).count() as u32;
-        let pick = MessagePick {
-            kind: kind(&trace[place]),
+        let nth = trace[..=position].iter().filter(is_similar).count() as u32;
+        let selector = MessageFilter {
+            kind: kind(&trace[position]),
             from: from.bit(),
             to: to.bit(),
             term: Some(u64::from(term)).filter(|term| *term > 0),
             nth: Some(nth),
         };
-        (pick, time)
+        (selector, time)
     }
 
     /// Undoes the last change.
-    pub(crate) fn undo(&mut self) -> Answer {
+    pub(crate) fn undo(&mut self) -> Response {
         let Some(edit) = self.edits.pop() else {
-            return Answer::Cannot("nothing to undo".to_owned());
+            return Response::Cannot("nothing to undo".to_owned());
         };
-        if let Err(why) = self.run_again() {
-            return Answer::Cannot(why);
+        if let Err(reason) = self.rerun() {
+            return Response::Cannot(reason);
         }
-        self.cursor = edit.moment.min(self.recording.last());
-        Answer::Undone
+        self.cursor = edit.stop.min(self.stop_index.last());
+        Response::Undone
     }
 
-    /// Returns the run with all changes as a scenario file. It includes the first finding, if there is one.
-    pub(crate) fn written(&self) -> String {
-        let verdict = &self.recording.verdict;
-        let found = verdict.failures().next().map(|finding| found(verdict, finding));
-        let about = match self.left_at() {
+    /// Returns the edited run as a scenario file, including its first violation, if any.
+    pub(crate) fn to_scenario_text(&self) -> String {
+        let verdict = &self.stop_index.verdict;
+        let found = verdict.failures().next().map(|finding| recorded_failure(verdict, finding));
+        let description = match self.first_edit_step() {
             None => format!("Saved from the debugger: {}, seed {}.", self.plan.name, self.plan.seed),
             Some(step) => {
                 format!(
@@ -132,32 +142,33 @@ impl Debugger {
                 )
             }
         };
-        Scenario::written_with(&self.plan, found.as_ref(), &about, &self.exemptions)
+        Scenario::format_plan_with(&self.plan, found.as_ref(), &description, &self.exemptions)
     }
 
-    /// Adds an act to the plan and runs the plan again. `arrives` returns the moment to go to. If it returns `None`,
-    /// the act had no effect and is removed again.
-    fn edit(
+    /// Adds an action to the plan and reruns it. The callback returns the stop to move to, or `None`
+    /// if the action had no effect, in which case the edit is undone.
+    fn apply_edit(
         &mut self,
-        act: Act,
+        action: Action,
         at: Nanos,
-        lasts: Option<Nanos>,
-        arrives: impl FnOnce(&Self) -> Option<usize>,
-    ) -> Answer {
-        let act = TimelineAct { due: Due::At(at), act, lasts, standing: false, note: None };
-        self.edits.push(Edit { act, moment: self.cursor, step: self.moment().step });
-        if let Err(why) = self.run_again() {
-            return Answer::Cannot(why);
+        duration: Option<Nanos>,
+        target_stop: impl FnOnce(&Self) -> Option<usize>,
+    ) -> Response {
+        let entry =
+            TimelineEntry { due: Trigger::At(at), act: action, lasts: duration, standing: false, note: None };
+        self.edits.push(Edit { entry, stop: self.cursor, step: self.current_stop().step });
+        if let Err(reason) = self.rerun() {
+            return Response::Cannot(reason);
         }
-        if let Some(moment) = arrives(self) {
-            self.cursor = moment;
-            return Answer::Left;
+        if let Some(stop) = target_stop(self) {
+            self.cursor = stop;
+            return Response::Left;
         }
-        let over = self.recording.verdict.time < at;
-        if let Answer::Cannot(why) = self.undo() {
-            return Answer::Cannot(why);
+        let is_run_over = self.stop_index.verdict.time < at;
+        if let Response::Cannot(reason) = self.undo() {
+            return Response::Cannot(reason);
         }
-        Answer::Cannot(match over {
+        Response::Cannot(match is_run_over {
             true => "the run is over; step back with `rs` first".to_owned(),
             false => "no effect here: no node matches, an earlier step would change, or the settle \
                       phase has begun"
@@ -165,30 +176,31 @@ impl Debugger {
         })
     }
 
-    /// Runs and records the plan with all changes, and finds the hits of all breaks again.
-    fn run_again(&mut self) -> Result<(), String> {
-        let plan = self.edited();
-        let traps: Vec<_> = self.breaks.iter().map(|one| &one.trap).collect();
-        let (mut recording, log, hits) = record(self.runner.as_mut(), plan.clone(), self.stop_early, &traps)
-            .map_err(|refusal| refusal.to_string())?;
-        judge_alone(&mut recording.verdict, self.judges_sometimes);
-        self.breaks.iter_mut().zip(hits).for_each(|(one, hits)| one.hits = hits);
-        (self.plan, self.recording, self.log, self.still) = (plan, recording, log, None);
+    /// Reruns and records the edited plan, and recomputes the hits of all breakpoints.
+    fn rerun(&mut self) -> Result<(), String> {
+        let plan = self.edited_plan();
+        let breakpoints: Vec<_> = self.breakpoints.iter().map(|breakpoint| &breakpoint.trap).collect();
+        let (mut recording, log, hits) =
+            record(self.runner.as_mut(), plan.clone(), self.stop_early, &breakpoints)
+                .map_err(|error| error.to_string())?;
+        evaluate_single_run(&mut recording.verdict, self.checks_sometimes);
+        self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
+        (self.plan, self.stop_index, self.log, self.cached_cluster) = (plan, recording, log, None);
         self.refresh_condition_breaks()
     }
 
-    fn edited(&self) -> Plan {
-        let mut plan = self.recorded.clone();
+    fn edited_plan(&self) -> Plan {
+        let mut plan = self.original_plan.clone();
         // Entries that only carry an expectation stay at the end.
         let end = plan.actions().count();
-        plan.timeline.splice(end..end, self.edits.iter().map(|edit| edit.act.clone()));
+        plan.timeline.splice(end..end, self.edits.iter().map(|edit| edit.entry.clone()));
         plan
     }
 }
 
-/// The records of a trace without acts and without sent messages. The record of a changed message becomes a different
-/// one, but everything that happened before the change must stay the same.
-fn happened(trace: &[Record]) -> Vec<Record> {
-    let stays = |record: &&Record| record.what != What::Act && left(record.what).is_none();
-    trace.iter().filter(stays).copied().collect()
+/// The records of a trace, except actions and message sends. Editing a message changes its send
+/// record, but all other records before the edit must stay the same.
+fn stable_records(trace: &[Record]) -> Vec<Record> {
+    let is_stable = |record: &&Record| record.what != RecordKind::Act && sent_kind(record.what).is_none();
+    trace.iter().filter(is_stable).copied().collect()
 }

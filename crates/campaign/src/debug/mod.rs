@@ -1,41 +1,43 @@
 //! A debugger for one run that can go forward and back.
 //!
-//! [`Debugger::obey`] takes a command and returns an answer as data; the caller turns it into text. The debugger
-//! records the run once, from start to end, and then moves a cursor over the recording. To show the state of the
-//! cluster at a moment, it runs the plan again up to that moment.
+//! [`Debugger::dispatch`] takes a command and returns a structured response, which the caller formats.
+//! The debugger records the whole run once and then moves a cursor over its stops. To show the
+//! cluster state at a stop, it reruns the plan up to that stop.
 //!
-//! **A change to the run is a change to its plan.** The debugger adds an act right after the current moment and records
-//! the run again. The run up to that moment stays the same, because every random draw has a key of its own.
+//! **Editing the run edits its plan.** The debugger adds an action right after the current stop and
+//! records the run again. The earlier part of the run is unchanged, because every random draw has
+//! its own key.
 //!
-//! | what | file |
+//! | subject | module |
 //! |---|---|
-//! | the moments of a run, found in one pass | [`recording`] |
-//! | the cluster at one moment | [`still`] |
-//! | the conditions that stop a run | [`breakpoints`], `conditions` |
-//! | the causes of a step, pending requests, messages on their way | [`causes`] |
+//! | the stops of a run, indexed in one pass | [`stop_index`] |
+//! | the cluster state at one stop | [`still`] |
+//! | breakpoints | [`breakpoints`], `conditions` |
+//! | the causes of a step, pending requests, in-flight messages | [`cause_chain`] |
 //! | commands and their parser | [`command`] |
-//! | changes to the run | `edits` |
+//! | edits to the run | `edits` |
 
 pub mod breakpoints;
 pub mod causes;
 pub mod command;
 mod conditions;
 mod edits;
+pub mod paused;
 pub mod recording;
-pub mod still;
 
-pub use crate::debug::breakpoints as traps;
 pub use crate::debug::conditions::Input;
 
-use crate::debug::breakpoints::{Hit, Trap};
-use crate::debug::causes::{Airborne, Link, Pending, airborne, causes, pending};
-use crate::debug::command::{Command, Goal, Verb};
+use crate::debug::breakpoints::{Breakpoint, Hit};
+use crate::debug::causes::{
+    CauseLink, InFlightMessage, PendingRequest, cause_chain, in_flight_messages, pending_requests,
+};
+use crate::debug::command::{Command, CommandSpec, GotoTarget};
 use crate::debug::edits::Edit;
-use crate::debug::recording::{Moment, Recording, record, settings, watch};
-use crate::debug::still::{NodeStill, Still};
+use crate::debug::paused::{PausedCluster, PausedNode};
+use crate::debug::recording::{Stop, StopIndex, record, recording_settings, run_observed};
 use crate::jobs::batch::Batch;
-use crate::why::single_run::explain_alone;
-use crate::why::{Story, judge_alone};
+use crate::why::single_run::explain_single_run;
+use crate::why::{Explanation, evaluate_single_run};
 use std::ops::ControlFlow;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
@@ -46,42 +48,44 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::trace::NodeLog;
 
+#[doc(hidden)]
+pub use crate::compat::debug::*;
+
 /// A debugger for one run.
 pub struct Debugger {
     runner: Box<dyn Runner>,
-    /// The plan of the recorded run, without any change.
-    recorded: Plan,
-    /// The plan of the current run, with all changes.
+    original_plan: Plan,
+    /// The plan of the current run, including all edits.
     plan: Plan,
-    /// Whether an early finding ends the run.
+    /// Whether a protocol invariant violation ends the run.
     stop_early: bool,
     edits: Vec<Edit>,
-    recording: Recording,
+    stop_index: StopIndex,
     log: NodeLog,
     exemptions: Exemptions,
-    /// Whether a single run can fail a `sometimes`.
-    judges_sometimes: bool,
+    /// Whether a single run can fail a `sometimes` expectation.
+    checks_sometimes: bool,
     cursor: usize,
-    breaks: Vec<Break>,
+    breakpoints: Vec<NumberedBreakpoint>,
     condition_breaks: Vec<ConditionBreak>,
-    /// How many breaks were ever added.
-    numbered: u32,
-    /// The cluster at the moment that was shown last, so that it need not be computed again.
-    still: Option<(usize, Still)>,
+    /// The number given to the most recently added breakpoint. Numbers are never reused.
+    last_number: u32,
+    /// The most recently shown stop and its cluster state, cached to avoid a rerun.
+    cached_cluster: Option<(usize, PausedCluster)>,
 }
 
-/// A condition at which the debugger stops.
+/// A breakpoint with its number and its hits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Break {
-    /// The number of the break, counted from 1.
+pub struct NumberedBreakpoint {
+    /// The number of the breakpoint, counted from 1.
     pub number: u32,
-    /// The condition.
-    pub trap: Trap,
-    /// All moments of the current run at which the condition applies.
+    /// The breakpoint's condition.
+    pub trap: Breakpoint,
+    /// All stops of the current run at which the breakpoint triggers.
     pub hits: Vec<Hit>,
 }
 
-/// Like [`Break`], for any condition.
+/// Like [`NumberedBreakpoint`], for any condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConditionBreak {
@@ -89,88 +93,89 @@ pub struct ConditionBreak {
     pub number: u32,
     /// The condition.
     pub condition: Condition,
-    /// All moments of the current run at which it becomes true.
+    /// All stops of the current run at which the condition becomes true.
     pub moments: Vec<usize>,
 }
 
-/// The answer to a command.
+/// The debugger's response to a command.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Answer {
-    /// The debugger is at a moment, for these reasons.
-    Here(Vec<Reason>),
-    /// These are the breaks.
-    Breaks(Vec<Break>),
-    /// This many breaks were deleted.
+pub enum Response {
+    /// The debugger has stopped, for these reasons.
+    Here(Vec<StopReason>),
+    /// A list of breakpoints.
+    Breaks(Vec<NumberedBreakpoint>),
+    /// The number of breakpoints that were deleted.
     Deleted(usize),
     /// The state of all nodes.
-    Nodes(Box<Still>),
+    Nodes(Box<PausedCluster>),
     /// The state of one node.
-    Node(Box<Still>, NodeId),
-    /// The log of a node from an index on.
-    Log(Box<NodeStill>, Index),
+    Node(Box<PausedCluster>, NodeId),
+    /// A node's log, starting at an index.
+    Log(Box<PausedNode>, Index),
     /// The disk of a node.
-    Disk(Box<NodeStill>),
-    /// The messages on their way.
-    Net(Vec<Airborne>),
-    /// The requests that clients wait for.
-    Clients(Vec<Pending>),
-    /// Show this many lines of the trace up to the current moment.
+    Disk(Box<PausedNode>),
+    /// The messages in flight.
+    Net(Vec<InFlightMessage>),
+    /// The pending client requests.
+    Clients(Vec<PendingRequest>),
+    /// Show this many lines of the trace up to the current stop.
     Trace(usize),
-    /// The steps that led to the current moment, latest first.
-    Causes(Vec<Link>),
+    /// The steps that caused the current stop, latest first.
+    Causes(Vec<CauseLink>),
     /// The explanation of the current run.
-    Why(Story),
-    /// A change was made. The debugger is at the moment of the change.
+    Why(Explanation),
+    /// The run was edited and has diverged from the original. The cursor is at the edit.
     Left,
     /// The last change was undone.
     Undone,
     /// The name of a file, and the text of the scenario to write into it.
     Save(String, String),
     /// Show help: for one command, or for all.
-    Help(Option<&'static Verb>),
-    /// The command cannot be done. The text says why.
+    Help(Option<&'static CommandSpec>),
+    /// The command failed, with this error message.
     Cannot(String),
-    /// The user leaves the debugger.
+    /// The user exits the debugger.
     Quit,
 }
 
-/// Why the debugger stopped at a moment.
+/// Why the debugger stopped at the current position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reason {
-    /// A break: its number, its condition and the change that it saw.
-    Trap(u32, Trap, Hit),
-    /// A finding appears at this moment.
+pub enum StopReason {
+    /// A breakpoint hit: the breakpoint's number, its condition and the observed change.
+    Trap(u32, Breakpoint, Hit),
+    /// A violation is detected here.
     Finding(Box<Finding>),
-    /// This is the first moment.
+    /// The start of the run.
     Start,
-    /// This is the last moment.
+    /// The end of the run.
     End,
 }
 
 impl Debugger {
-    /// Records the run of a plan and stands at its start. With `stop_early`, an early finding ends the run.
+    /// Records a run of the plan and puts the cursor at its start. With `stop_early`, a protocol
+    /// invariant violation ends the run.
     ///
     /// # Errors
     ///
     /// Returns an error if the system cannot run the plan.
     pub fn new(mut runner: Box<dyn Runner>, plan: Plan, stop_early: bool) -> Result<Self, Unsupported> {
-        let (mut recording, log, _) = record(runner.as_mut(), plan.clone(), stop_early, &[])?;
-        judge_alone(&mut recording.verdict, false);
+        let (mut stop_index, log, _) = record(runner.as_mut(), plan.clone(), stop_early, &[])?;
+        evaluate_single_run(&mut stop_index.verdict, false);
         Ok(Self {
             runner,
-            recorded: plan.clone(),
+            original_plan: plan.clone(),
             plan,
             stop_early,
             edits: Vec::new(),
-            recording,
+            stop_index,
             log,
             exemptions: Exemptions::default(),
-            judges_sometimes: false,
+            checks_sometimes: false,
             cursor: 0,
-            breaks: Vec::new(),
+            breakpoints: Vec::new(),
             condition_breaks: Vec::new(),
-            numbered: 0,
-            still: None,
+            last_number: 0,
+            cached_cluster: None,
         })
     }
 
@@ -179,17 +184,17 @@ impl Debugger {
     /// # Errors
     ///
     /// Returns an error if the system cannot run the plan.
-    pub fn of_batch(batch: &Batch<'_>, stop_early: bool) -> Result<Self, Unsupported> {
+    pub fn from_batch(batch: &Batch<'_>, stop_early: bool) -> Result<Self, Unsupported> {
         let mut debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_early)?;
-        let judges_sometimes = batch.scenario.judges_single_run();
-        judge_alone(&mut debugger.recording.verdict, judges_sometimes);
-        Ok(Self { exemptions: batch.scenario.exemptions().clone(), judges_sometimes, ..debugger })
+        let checks_sometimes = batch.scenario.single_run_can_fail();
+        evaluate_single_run(&mut debugger.stop_index.verdict, checks_sometimes);
+        Ok(Self { exemptions: batch.scenario.exemptions().clone(), checks_sometimes, ..debugger })
     }
 
-    /// The recording of the current run, with all changes.
+    /// The stops and the verdict of the current run, including all edits.
     #[must_use]
-    pub fn recording(&self) -> &Recording {
-        &self.recording
+    pub fn stop_index(&self) -> &StopIndex {
+        &self.stop_index
     }
 
     /// The plan of the current run, with all changes.
@@ -204,205 +209,217 @@ impl Debugger {
         &self.log
     }
 
-    /// The current moment, as an index into [`Recording::moments`].
+    /// The current stop, as an index into [`StopIndex::moments`].
     #[must_use]
     pub fn cursor(&self) -> usize {
         self.cursor
     }
 
-    /// The current moment.
+    /// The stop at the cursor.
     #[must_use]
-    pub fn moment(&self) -> &Moment {
-        &self.recording.moments[self.cursor]
+    pub fn current_stop(&self) -> &Stop {
+        &self.stop_index.moments[self.cursor]
     }
 
     /// The step after which the earliest change was made. `None` if the run was not changed.
     #[must_use]
-    pub fn left_at(&self) -> Option<u32> {
+    pub fn first_edit_step(&self) -> Option<u32> {
         self.edits.iter().map(|edit| edit.step).min()
     }
 
-    /// Carries out a command.
-    pub fn obey(&mut self, command: &Command) -> Answer {
+    /// Executes a command.
+    pub fn dispatch(&mut self, command: &Command) -> Response {
         match command {
-            Command::Where => self.arrive(self.cursor),
-            Command::Step(count) => self.arrive(self.cursor.saturating_add(*count)),
-            Command::Back(count) => self.arrive(self.cursor.saturating_sub(*count)),
-            Command::Continue => self.arrive(self.next_stop()),
-            Command::ReverseContinue => self.arrive(self.last_stop()),
-            Command::Go(goal) => self.go(*goal),
-            Command::Break(trap) => self.add_break(trap),
-            Command::Breaks => Answer::Breaks(self.breaks.clone()),
+            Command::Where => self.move_to(self.cursor),
+            Command::Step(count) => self.move_to(self.cursor.saturating_add(*count)),
+            Command::Back(count) => self.move_to(self.cursor.saturating_sub(*count)),
+            Command::Continue => self.move_to(self.next_stop()),
+            Command::ReverseContinue => self.move_to(self.previous_stop()),
+            Command::Go(target) => self.jump_to(*target),
+            Command::Break(breakpoint) => self.add_breakpoint(breakpoint),
+            Command::Breaks => Response::Breaks(self.breakpoints.clone()),
             Command::Delete(number) => self.delete(*number),
-            Command::Print(None) => self.look(|still| Answer::Nodes(Box::new(still.clone()))),
-            Command::Print(Some(node)) => self.look(|still| Answer::Node(Box::new(still.clone()), *node)),
-            Command::Log(node, from) => self.of_node(*node, |node| Answer::Log(node, *from)),
-            Command::Disk(node) => self.of_node(*node, Answer::Disk),
-            Command::Net => self.net().map_or_else(Answer::Cannot, Answer::Net),
-            Command::Clients => Answer::Clients(pending(self.past())),
-            Command::Trace(count) => Answer::Trace(*count),
-            Command::Why => self.why(),
-            Command::Cause => Answer::Causes(causes(self.past(), self.step_here())),
-            Command::Act(act, lasts) => self.act(act, *lasts),
-            Command::Message(meddling, place) => self.meddle(*meddling, *place),
+            Command::Print(None) => self.with_cluster(|cluster| Response::Nodes(Box::new(cluster.clone()))),
+            Command::Print(Some(node)) => {
+                self.with_cluster(|cluster| Response::Node(Box::new(cluster.clone()), *node))
+            }
+            Command::Log(node, from) => self.with_node(*node, |node| Response::Log(node, *from)),
+            Command::Disk(node) => self.with_node(*node, Response::Disk),
+            Command::Net => self.in_flight().map_or_else(Response::Cannot, Response::Net),
+            Command::Clients => Response::Clients(pending_requests(self.trace_so_far())),
+            Command::Trace(count) => Response::Trace(*count),
+            Command::Why => self.explain(),
+            Command::Cause => Response::Causes(cause_chain(self.trace_so_far(), self.current_step())),
+            Command::Act(action, duration) => self.action(action, *duration),
+            Command::Message(edit, number) => self.edit_message(*edit, *number),
             Command::Undo => self.undo(),
-            Command::Save(file) => Answer::Save(file.clone(), self.written()),
-            Command::Help(verb) => Answer::Help(*verb),
-            Command::Quit => Answer::Quit,
+            Command::Save(file) => Response::Save(file.clone(), self.to_scenario_text()),
+            Command::Help(verb) => Response::Help(*verb),
+            Command::Quit => Response::Quit,
         }
     }
 
-    /// The trace up to the current moment.
-    fn past(&self) -> &[whitewater_sim::trace::Record] {
-        &self.recording.verdict.trace[..self.moment().noted]
+    /// The trace up to the current stop.
+    fn trace_so_far(&self) -> &[whitewater_sim::trace::Record] {
+        &self.stop_index.verdict.trace[..self.current_stop().noted]
     }
 
-    /// The step that the current moment belongs to.
-    fn step_here(&self) -> u32 {
-        let here = self.recording.records_of(self.cursor);
-        self.recording.verdict.trace[here].last().map_or(self.moment().step, |record| record.step)
+    /// The step that the current stop belongs to.
+    fn current_step(&self) -> u32 {
+        let positions = self.stop_index.records_of(self.cursor);
+        self.stop_index.verdict.trace[positions].last().map_or(self.current_stop().step, |record| record.step)
     }
 
-    fn arrive(&mut self, moment: usize) -> Answer {
-        self.cursor = moment.min(self.recording.last());
-        Answer::Here(self.reasons())
+    fn move_to(&mut self, stop: usize) -> Response {
+        self.cursor = stop.min(self.stop_index.last());
+        Response::Here(self.stop_reasons())
     }
 
-    fn reasons(&self) -> Vec<Reason> {
-        let here = self.cursor;
-        let hit = |one: &Break| {
-            let hit = one.hits.iter().find(|hit| hit.moment == here)?;
-            Some(Reason::Trap(one.number, one.trap.clone(), *hit))
+    fn stop_reasons(&self) -> Vec<StopReason> {
+        let cursor = self.cursor;
+        let hit_reason = |entry: &NumberedBreakpoint| {
+            let hit = entry.hits.iter().find(|hit| hit.moment == cursor)?;
+            Some(StopReason::Trap(entry.number, entry.trap.clone(), *hit))
         };
-        let mut reasons: Vec<Reason> = self.breaks.iter().filter_map(hit).collect();
-        let findings: Vec<&Finding> = self.recording.verdict.failures().collect();
-        let shown = self.recording.findings().filter(|(moment, _)| *moment == here);
-        reasons.extend(shown.map(|(_, place)| Reason::Finding(Box::new(findings[place].clone()))));
-        reasons.extend((here == 0).then_some(Reason::Start));
-        reasons.extend((here == self.recording.last()).then_some(Reason::End));
+        let mut reasons: Vec<StopReason> = self.breakpoints.iter().filter_map(hit_reason).collect();
+        let findings: Vec<&Finding> = self.stop_index.verdict.failures().collect();
+        let findings_here = self.stop_index.findings().filter(|(stop, _)| *stop == cursor);
+        reasons
+            .extend(findings_here.map(|(_, index)| StopReason::Finding(Box::new(findings[index].clone()))));
+        reasons.extend((cursor == 0).then_some(StopReason::Start));
+        reasons.extend((cursor == self.stop_index.last()).then_some(StopReason::End));
         reasons
     }
 
-    /// Every hit: the number of the breakpoint, and the moment.
+    /// Every breakpoint hit, as (breakpoint number, stop index).
     fn hits(&self) -> impl Iterator<Item = (u32, usize)> {
-        let traps = self.breaks.iter().flat_map(|one| one.hits.iter().map(|hit| (one.number, hit.moment)));
+        let hits =
+            self.breakpoints.iter().flat_map(|entry| entry.hits.iter().map(|hit| (entry.number, hit.moment)));
         let conditions = self.condition_breaks.iter();
-        traps.chain(conditions.flat_map(|one| one.moments.iter().map(|moment| (one.number, *moment))))
+        hits.chain(conditions.flat_map(|entry| entry.moments.iter().map(|stop| (entry.number, *stop))))
     }
 
-    /// Every moment at which `continue` stops.
+    /// The stops at which `continue` halts: breakpoint hits and violations.
     fn stops(&self) -> impl Iterator<Item = usize> {
-        let hits = self.hits().map(|(_, moment)| moment);
-        hits.chain(self.recording.findings().map(|(moment, _)| moment))
+        let hits = self.hits().map(|(_, stop)| stop);
+        hits.chain(self.stop_index.findings().map(|(stop, _)| stop))
     }
 
     fn next_stop(&self) -> usize {
-        self.stops().filter(|stop| *stop > self.cursor).min().unwrap_or(self.recording.last())
+        self.stops().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_index.last())
     }
 
-    fn last_stop(&self) -> usize {
+    fn previous_stop(&self) -> usize {
         self.stops().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
     }
 
-    fn go(&mut self, goal: Goal) -> Answer {
-        let recording = &self.recording;
-        let moment = match goal {
-            Goal::Start => 0,
-            Goal::End => recording.last(),
-            Goal::Step(step) => recording.first(|moment| moment.step >= step),
-            Goal::Time(time) => {
-                recording.moments.partition_point(|moment| moment.time <= time).saturating_sub(1)
+    fn jump_to(&mut self, target: GotoTarget) -> Response {
+        let stop_index = &self.stop_index;
+        let stop = match target {
+            GotoTarget::Start => 0,
+            GotoTarget::End => stop_index.last(),
+            GotoTarget::Step(step) => stop_index.first_stop_where(|stop| stop.step >= step),
+            GotoTarget::Time(time) => {
+                stop_index.moments.partition_point(|stop| stop.time <= time).saturating_sub(1)
             }
-            Goal::Hit(number) => match self.hits().find(|(of, _)| *of == number) {
-                Some((_, moment)) => moment,
-                None => return Answer::Cannot("the breakpoint is never hit in this run".to_owned()),
+            GotoTarget::Hit(number) => match self.hits().find(|(hit_number, _)| *hit_number == number) {
+                Some((_, stop)) => stop,
+                None => return Response::Cannot("the breakpoint is never hit in this run".to_owned()),
             },
-            Goal::Violation => match recording.findings().next() {
-                Some((moment, _)) => moment,
-                None => return Answer::Cannot("this run has no violation".to_owned()),
+            GotoTarget::Violation => match stop_index.findings().next() {
+                Some((stop, _)) => stop,
+                None => return Response::Cannot("this run has no violation".to_owned()),
             },
         };
-        self.arrive(moment)
+        self.move_to(stop)
     }
 
-    fn add_break(&mut self, trap: &Trap) -> Answer {
-        if self.breaks.iter().any(|one| one.trap == *trap) {
-            return Answer::Breaks(self.breaks.iter().filter(|one| one.trap == *trap).cloned().collect());
+    fn add_breakpoint(&mut self, breakpoint: &Breakpoint) -> Response {
+        if self.breakpoints.iter().any(|entry| entry.trap == *breakpoint) {
+            return Response::Breaks(
+                self.breakpoints.iter().filter(|entry| entry.trap == *breakpoint).cloned().collect(),
+            );
         }
-        match record(self.runner.as_mut(), self.plan.clone(), self.stop_early, &[trap]) {
+        match record(self.runner.as_mut(), self.plan.clone(), self.stop_early, &[breakpoint]) {
             Ok((_, _, mut hits)) => {
-                self.numbered += 1;
+                self.last_number += 1;
                 let hits = hits.pop().unwrap_or_default();
-                let one = Break { number: self.numbered, trap: trap.clone(), hits };
-                self.breaks.push(one.clone());
-                Answer::Breaks(vec![one])
+                let entry = NumberedBreakpoint { number: self.last_number, trap: breakpoint.clone(), hits };
+                self.breakpoints.push(entry.clone());
+                Response::Breaks(vec![entry])
             }
-            Err(refusal) => Answer::Cannot(refusal.to_string()),
+            Err(error) => Response::Cannot(error.to_string()),
         }
     }
 
-    fn delete(&mut self, number: Option<u32>) -> Answer {
-        let before = self.breaks.len() + self.condition_breaks.len();
-        self.breaks.retain(|one| number.is_some_and(|number| one.number != number));
-        self.condition_breaks.retain(|one| number.is_some_and(|number| one.number != number));
-        match before - self.breaks.len() - self.condition_breaks.len() {
-            0 => Answer::Cannot("no such breakpoint; see `breaks`".to_owned()),
-            gone => Answer::Deleted(gone),
+    fn delete(&mut self, number: Option<u32>) -> Response {
+        let before = self.breakpoints.len() + self.condition_breaks.len();
+        self.breakpoints.retain(|entry| number.is_some_and(|number| entry.number != number));
+        self.condition_breaks.retain(|entry| number.is_some_and(|number| entry.number != number));
+        match before - self.breakpoints.len() - self.condition_breaks.len() {
+            0 => Response::Cannot("no such breakpoint; see `breaks`".to_owned()),
+            deleted => Response::Deleted(deleted),
         }
     }
 
-    fn look(&mut self, show: impl FnOnce(&Still) -> Answer) -> Answer {
-        match self.still() {
-            Ok(still) => show(still),
-            Err(why) => Answer::Cannot(why),
+    fn with_cluster(&mut self, respond: impl FnOnce(&PausedCluster) -> Response) -> Response {
+        match self.paused_cluster() {
+            Ok(cluster) => respond(cluster),
+            Err(reason) => Response::Cannot(reason),
         }
     }
 
-    fn of_node(&mut self, node: NodeId, show: impl FnOnce(Box<NodeStill>) -> Answer) -> Answer {
-        self.look(|still| show(Box::new(still.nodes[node.slot()].clone())))
+    fn with_node(&mut self, node: NodeId, respond: impl FnOnce(Box<PausedNode>) -> Response) -> Response {
+        self.with_cluster(|cluster| respond(Box::new(cluster.nodes[node.slot()].clone())))
     }
 
-    fn net(&mut self) -> Result<Vec<Airborne>, String> {
-        let flights = self.still()?.flights.clone();
-        Ok(airborne(self.past(), &flights))
+    fn in_flight(&mut self) -> Result<Vec<InFlightMessage>, String> {
+        let flights = self.paused_cluster()?.flights.clone();
+        Ok(in_flight_messages(self.trace_so_far(), &flights))
     }
 
-    /// Explains the current run. The answer does not depend on the current moment.
-    fn why(&mut self) -> Answer {
-        match explain_alone(
+    /// Explains the whole run, regardless of the cursor.
+    fn explain(&mut self) -> Response {
+        match explain_single_run(
             self.runner.as_mut(),
             self.plan.clone(),
-            &settings(self.stop_early),
-            self.judges_sometimes,
+            &recording_settings(self.stop_early),
+            self.checks_sometimes,
         ) {
-            Ok((_, story)) => Answer::Why(story),
-            Err(refusal) => Answer::Cannot(refusal.to_string()),
+            Ok((_, explanation)) => Response::Why(explanation),
+            Err(error) => Response::Cannot(error.to_string()),
         }
     }
 
-    /// The state of the cluster at the current moment. Runs the plan up to that moment if needed.
-    fn still(&mut self) -> Result<&Still, String> {
-        let place = self.cursor;
-        if self.still.as_ref().is_none_or(|(at, _)| *at != place) {
-            let scene = self.moment().scene;
-            let run = settings(self.stop_early);
-            let seen = (0, None);
+    /// The cluster state at the current stop. Reruns the plan up to that stop unless it is cached.
+    fn paused_cluster(&mut self) -> Result<&PausedCluster, String> {
+        let cursor = self.cursor;
+        if self.cached_cluster.as_ref().is_none_or(|(cached_at, _)| *cached_at != cursor) {
+            let state_number = self.current_stop().state_number;
+            let run_settings = recording_settings(self.stop_early);
+            let captured = (0, None);
             let plan = self.plan.clone();
-            let (seen, _) =
-                watch(self.runner.as_mut(), plan, &run, None, seen, move |(count, still), shown| {
+            let (captured, _) = run_observed(
+                self.runner.as_mut(),
+                plan,
+                &run_settings,
+                None,
+                captured,
+                move |(count, cluster), findings_here| {
                     *count += 1;
-                    if *count == scene {
-                        *still = Some(Still::of(shown));
+                    if *count == state_number {
+                        *cluster = Some(PausedCluster::capture(findings_here));
                     }
-                    // The runner may show more scenes of the same instant before the run ends.
-                    if *count < scene { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-                })
-                .map_err(|refusal| refusal.to_string())?;
-            let still = seen.1.ok_or("this system does not expose its state")?;
-            self.still = Some((place, still));
+                    // The runner may report further states at the same instant before it stops.
+                    if *count < state_number { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+                },
+            )
+            .map_err(|error| error.to_string())?;
+            let cluster = captured.1.ok_or("this system does not expose its state")?;
+            self.cached_cluster = Some((cursor, cluster));
         }
-        let (_, still) = self.still.as_ref().expect("it was just looked at");
-        Ok(still)
+        let (_, cluster) = self.cached_cluster.as_ref().expect("it was just looked at");
+        Ok(cluster)
     }
 }
 

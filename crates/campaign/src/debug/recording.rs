@@ -1,9 +1,9 @@
-//! Records a whole run: every moment at which the debugger can stop, and the moments at which breaks apply.
+//! Indexes a whole run: every position at which the debugger can stop, and the breakpoint hits.
 //!
-//! A moment is the end of a step, or an act on the cluster. One pass over the run finds all of them, so the debugger
-//! can then go to any moment with a look into a table.
+//! A stop is the end of a step or an action on the cluster. One pass over the run finds all stops,
+//! so jumping to one is a table lookup.
 
-use crate::debug::breakpoints::{Before, Hit, Trap};
+use crate::debug::breakpoints::{Breakpoint, BreakpointTracker, Hit};
 use crate::recording::node_log::LogReader;
 use std::cell::{Cell, RefCell};
 use std::ops::ControlFlow;
@@ -13,147 +13,165 @@ use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::scene::Scene;
-use whitewater_sim::trace::{Keep, NodeLog, Record, What};
+use whitewater_sim::scene::ClusterState;
+use whitewater_sim::trace::{Keep, NodeLog, Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
-/// The end of a step, or an act on the cluster.
+#[doc(hidden)]
+pub use crate::compat::debug_recording::*;
+
+/// A position at which the debugger can stop: the end of a step, or an action on the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Moment {
+pub struct Stop {
     /// The number of steps so far.
     pub step: u32,
     /// Virtual time in nanoseconds.
     pub time: Nanos,
-    /// The number of records in the trace so far.
+    /// The trace length: the number of records so far.
     pub noted: usize,
-    /// The number of the scene that shows this moment, counted from 1. 0 if the runner showed no scene.
-    pub(crate) scene: usize,
+    /// Which observed cluster state belongs to this stop, counted from 1. 0 if the runner reported
+    /// no state.
+    pub(crate) state_number: usize,
 }
 
-/// A whole run.
+/// The stops and the verdict of a complete run.
 #[derive(Clone, Debug)]
-pub struct Recording {
-    /// The moments at which the debugger can stop, in order. There is at least one.
-    pub moments: Vec<Moment>,
-    /// The verdict, with its trace and its ladder of digests.
+pub struct StopIndex {
+    /// The stops, in order. There is at least one.
+    pub moments: Vec<Stop>,
+    /// The verdict, with its trace and its intermediate digests.
     pub verdict: Verdict,
 }
 
-/// The settings of a run that is recorded.
-pub(crate) fn settings(stop_early: bool) -> Settings {
+pub(crate) fn recording_settings(stop_early: bool) -> Settings {
     Settings { keep: Keep::All, ladder: true, stop_early, ..Settings::default() }
 }
 
-/// Records the run of a plan, the nodes' log lines, and the moments at which each trap applies.
+/// Runs a plan and returns its stops, the nodes' log lines, and the hits of each breakpoint.
 pub(crate) fn record(
     runner: &mut dyn Runner,
     plan: Plan,
     stop_early: bool,
-    traps: &[&Trap],
-) -> Result<(Recording, NodeLog, Vec<Vec<Hit>>), Unsupported> {
-    let waits: Vec<Before> = traps.iter().map(|trap| Before::new((*trap).clone())).collect();
-    let (seen, log) = ((Vec::new(), waits), Rc::default());
-    let (seen, verdict) =
-        watch(runner, plan, &settings(stop_early), Some(&log), seen, |(scenes, waits), scene| {
-            let (step, time, noted) = (scene.step(), scene.time(), scene.noted());
-            scenes.push(Moment { step, time, noted, scene: scenes.len() + 1 });
-            waits.iter_mut().for_each(|wait| wait.look(scene, scenes.len()));
+    breakpoints: &[&Breakpoint],
+) -> Result<(StopIndex, NodeLog, Vec<Vec<Hit>>), Unsupported> {
+    let trackers: Vec<BreakpointTracker> =
+        breakpoints.iter().map(|breakpoint| BreakpointTracker::new((*breakpoint).clone())).collect();
+    let (collected, log) = ((Vec::new(), trackers), Rc::default());
+    let (collected, verdict) = run_observed(
+        runner,
+        plan,
+        &recording_settings(stop_early),
+        Some(&log),
+        collected,
+        |(states, trackers), cluster| {
+            let (step, time, noted) = (cluster.step(), cluster.time(), cluster.noted());
+            states.push(Stop { step, time, noted, state_number: states.len() + 1 });
+            trackers.iter_mut().for_each(|tracker| tracker.observe(cluster, states.len()));
             ControlFlow::Continue(())
-        })?;
-    let (scenes, waits) = seen;
-    let recording = Recording { moments: moments(&scenes, &verdict), verdict };
-    let hits = waits.into_iter().map(|wait| recording.placed(wait.into_hits())).collect();
-    Ok((recording, log.take(), hits))
+        },
+    )?;
+    let (states, trackers) = collected;
+    let index = StopIndex { moments: to_stops(&states, &verdict), verdict };
+    let hits = trackers.into_iter().map(|tracker| index.resolve_hits(tracker.into_hits())).collect();
+    Ok((index, log.take(), hits))
 }
 
-/// The numbers of the scenes in which a condition becomes true.
+/// The numbers of the cluster states in which a condition changes from false to true.
 pub(crate) fn rising_edges(
     runner: &mut dyn Runner,
     plan: Plan,
     stop_early: bool,
     condition: Condition,
 ) -> Result<Vec<usize>, Unsupported> {
-    let (mut number, mut held) = (0, false);
-    let (edges, _) = watch(runner, plan, &settings(stop_early), None, Vec::new(), move |edges, scene| {
-        let holds = scene.satisfies(&condition);
-        number += 1;
-        edges.extend((holds && !held).then_some(number));
-        held = holds;
-        ControlFlow::Continue(())
-    })?;
+    let (mut number, mut was_true) = (0, false);
+    let (edges, _) = run_observed(
+        runner,
+        plan,
+        &recording_settings(stop_early),
+        None,
+        Vec::new(),
+        move |edges, cluster| {
+            let is_true = cluster.satisfies(&condition);
+            number += 1;
+            edges.extend((is_true && !was_true).then_some(number));
+            was_true = is_true;
+            ControlFlow::Continue(())
+        },
+    )?;
     Ok(edges)
 }
 
-/// Runs a plan, calls `look` with every scene, and returns what `look` collected in `seen`.
-pub(crate) fn watch<T: 'static>(
+/// Runs a plan and calls `observe` on every cluster state. Returns what it accumulated in `collected`.
+pub(crate) fn run_observed<T: 'static>(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
     log: Option<&Rc<Cell<NodeLog>>>,
-    seen: T,
-    mut look: impl FnMut(&mut T, &dyn Scene) -> ControlFlow<()> + 'static,
+    collected: T,
+    mut observe: impl FnMut(&mut T, &dyn ClusterState) -> ControlFlow<()> + 'static,
 ) -> Result<(T, Verdict), Unsupported> {
-    let seen = Rc::new(RefCell::new(seen));
-    let shared = Rc::clone(&seen);
-    let sees = move |scene: &dyn Scene| look(&mut shared.borrow_mut(), scene);
-    let verdict = runner.watched(plan, settings, Box::new(LogReader { sees, log: log.cloned() }))?;
-    let seen = Rc::into_inner(seen).expect("a spectator goes when its run is over");
-    Ok((seen.into_inner(), verdict))
+    let collected = Rc::new(RefCell::new(collected));
+    let shared = Rc::clone(&collected);
+    let on_state = move |cluster: &dyn ClusterState| observe(&mut shared.borrow_mut(), cluster);
+    let verdict = runner.watched(plan, settings, Box::new(LogReader { on_state, log: log.cloned() }))?;
+    let collected = Rc::into_inner(collected).expect("a spectator goes when its run is over");
+    Ok((collected.into_inner(), verdict))
 }
 
-/// Turns scenes into moments. A scene that only adds records of acts at the same instant replaces the moment before it.
-/// If the trace goes on after the last scene, because the system panicked, the end of the trace is a moment, too.
-fn moments(scenes: &[Moment], verdict: &Verdict) -> Vec<Moment> {
-    let mut moments: Vec<Moment> = Vec::new();
-    for scene in scenes {
-        let adds_nothing = |last: &&mut Moment| {
-            let fresh: &[Record] = &verdict.trace[last.noted..scene.noted];
-            last.time == scene.time && fresh.iter().all(|record| record.what == What::Act)
+/// Converts observed states to stops. A state that only adds action records at the same instant
+/// replaces the previous stop. If the trace continues after the last state because the system
+/// panicked, the end of the trace is also a stop.
+fn to_stops(states: &[Stop], verdict: &Verdict) -> Vec<Stop> {
+    let mut stops: Vec<Stop> = Vec::new();
+    for state in states {
+        let adds_nothing = |last: &&mut Stop| {
+            let new_records: &[Record] = &verdict.trace[last.noted..state.noted];
+            last.time == state.time && new_records.iter().all(|record| record.what == RecordKind::Act)
         };
-        match moments.last_mut().filter(adds_nothing) {
-            Some(last) => *last = *scene,
-            None => moments.push(*scene),
+        match stops.last_mut().filter(adds_nothing) {
+            Some(last) => *last = *state,
+            None => stops.push(*state),
         }
     }
     let noted = verdict.trace.len();
-    if moments.last().is_none_or(|last| last.noted < noted) {
+    if stops.last().is_none_or(|last| last.noted < noted) {
         let (step, time) = (verdict.steps, verdict.time);
-        moments.push(Moment { step, time, noted, scene: scenes.len() });
+        stops.push(Stop { step, time, noted, state_number: states.len() });
     }
-    moments
+    stops
 }
 
-impl Recording {
-    /// The positions in the trace of the records that belong to this moment.
+impl StopIndex {
+    /// The trace positions of the records that belong to this stop.
     #[must_use]
-    pub fn records_of(&self, moment: usize) -> std::ops::Range<usize> {
-        let begin = moment.checked_sub(1).map_or(0, |before| self.moments[before].noted);
-        begin..self.moments[moment].noted
+    pub fn records_of(&self, stop: usize) -> std::ops::Range<usize> {
+        let begin = stop.checked_sub(1).map_or(0, |previous| self.moments[previous].noted);
+        begin..self.moments[stop].noted
     }
 
-    /// The index of the last moment.
+    /// The index of the last stop.
     #[must_use]
     pub fn last(&self) -> usize {
         self.moments.len() - 1
     }
 
-    /// The first moment for which `reached` returns true, or else the last moment. `reached` must stay true once it is
-    /// true.
-    pub(crate) fn first(&self, reached: impl Fn(&Moment) -> bool) -> usize {
-        self.moments.partition_point(|moment| !reached(moment)).min(self.last())
+    /// The first stop for which `reached` is true, or else the last stop. `reached` must be monotonic.
+    pub(crate) fn first_stop_where(&self, reached: impl Fn(&Stop) -> bool) -> usize {
+        self.moments.partition_point(|stop| !reached(stop)).min(self.last())
     }
 
-    /// The moments at which findings appear, each with the index of its finding.
+    /// The stop at which each violation is detected, as (stop index, violation index).
     pub(crate) fn findings(&self) -> impl Iterator<Item = (usize, usize)> {
-        self.verdict.failures().enumerate().map(|(place, finding)| {
+        self.verdict.failures().enumerate().map(|(index, finding)| {
             let at = finding.at;
-            (self.first(|moment| moment.step >= at.step && moment.time >= at.time), place)
+            (self.first_stop_where(|stop| stop.step >= at.step && stop.time >= at.time), index)
         })
     }
 
-    /// Replaces the number of the scene in each hit by the index of its moment.
-    fn placed(&self, hits: Vec<Hit>) -> Vec<Hit> {
-        let placed = |hit: Hit| Hit { moment: self.first(|moment| moment.scene >= hit.moment), ..hit };
-        hits.into_iter().map(placed).collect()
+    /// Converts the state number in each hit to a stop index.
+    fn resolve_hits(&self, hits: Vec<Hit>) -> Vec<Hit> {
+        let resolve =
+            |hit: Hit| Hit { moment: self.first_stop_where(|stop| stop.state_number >= hit.moment), ..hit };
+        hits.into_iter().map(resolve).collect()
     }
 }

@@ -1,11 +1,11 @@
 //! Checkpoints: an unfinished search as a file.
 //!
-//! A line of text names the format. Then come little-endian numbers of eight bytes: the [`Identity`]; the
+//! A line of text names the format. Then come little-endian numbers of eight bytes: the [`SearchIdentity`]; the
 //! progress; the number of levels, and for each level its length and its branches; the branches of the next
 //! level; and the two tables of fingerprints, sorted. A branch has four bytes for its parent and three for
 //! the choice. The file ends with a CRC-32 of everything after the first line.
 
-use crate::explore::spot_check::behaviour;
+use crate::explore::spot_check::behaviour_digest;
 use crate::explore::tree::{Branch, Tree};
 use crate::explore::worker::Search;
 use crc32fast::Hasher;
@@ -13,68 +13,68 @@ use std::io::{BufRead, Error, ErrorKind, Read, Result, Write};
 use std::sync::Arc;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
-use whitewater_sim::explore::{Choice, Reached, fingerprint};
+use whitewater_sim::explore::{Choice, ScheduleProgress, fingerprint};
 
-/// How the first line begins in every format.
+/// The prefix of the first line, common to all format versions.
 const MAGIC: &str = "whitewater exploration ";
 
 /// The rest of the first line.
 const FORMAT: &str = concat!("2, version ", env!("CARGO_PKG_VERSION"), "\n");
 
-/// An exploration between two rounds.
+/// The resumable state of an exploration between two rounds.
 #[derive(Clone, Debug)]
-pub struct Saved {
+pub struct SearchCheckpoint {
     pub(super) tree: Arc<Tree>,
     /// The states of the next level that were found so far.
-    pub(super) next: Vec<Branch>,
+    pub(super) next_level: Vec<Branch>,
     /// How many states of the last level were visited.
     pub(super) visited: u64,
-    /// How many steps there were between states.
+    /// The number of state transitions explored so far.
     pub(super) steps: u64,
-    pub(super) reached: Reached,
+    pub(super) reached: ScheduleProgress,
 }
 
 /// What a checkpoint is valid for: the cluster and bounds, the code, and the behaviour of the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Identity {
-    search: u64,
-    code: u64,
-    behaviour: u64,
+pub struct SearchIdentity {
+    search_hash: u64,
+    code_hash: u64,
+    behaviour_hash: u64,
 }
 
-impl Identity {
-    /// Runs a few hundred random schedules to identify the behaviour of the system. `code` is a hash of
-    /// whatever else the caller knows about its version, such as its files.
+impl SearchIdentity {
+    /// Computes the identity, running a few hundred random schedules to hash the system's behaviour.
+    /// `code_hash` is a hash of whatever else identifies the system's version, such as its files.
     #[must_use]
-    pub fn of(search: &Search, code: u64) -> Self {
+    pub fn of(search: &Search, code_hash: u64) -> Self {
         let Search { plan, bounds, grain, .. } = search;
-        let which = fingerprint(&(format!("{plan:?}"), bounds, format!("{grain:?}")));
-        Self { search: which, code, behaviour: behaviour(search) }
+        let search_hash = fingerprint(&(format!("{plan:?}"), bounds, format!("{grain:?}")));
+        Self { search_hash, code_hash, behaviour_hash: behaviour_digest(search) }
     }
 
     /// The identity of the same search with these waivers.
     #[must_use]
-    pub fn waiving(self, exemptions: &Exemptions) -> Self {
+    pub fn with_waivers(self, exemptions: &Exemptions) -> Self {
         let names = exemptions.waived().map(Property::name);
-        Self { search: names.fold(self.search, |hash, name| fingerprint(&(hash, name))), ..self }
+        Self { search_hash: names.fold(self.search_hash, |hash, name| fingerprint(&(hash, name))), ..self }
     }
 }
 
 /// Why a checkpoint cannot be trusted, so that its search has to restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Unverified {
+pub enum CheckpointRejection {
     /// It has another format, or another version wrote it.
     Version,
     /// It is truncated, or its checksum is wrong.
     Damaged,
     /// The code of the system has changed.
     Code,
-    /// The system does something else in the same schedules.
+    /// The system behaves differently on the same schedules.
     Behaviour,
 }
 
-impl std::fmt::Display for Unverified {
+impl std::fmt::Display for CheckpointRejection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Version => "the checkpoint is from another version of Whitewater and cannot be verified",
@@ -85,99 +85,103 @@ impl std::fmt::Display for Unverified {
     }
 }
 
-impl std::error::Error for Unverified {}
+impl std::error::Error for CheckpointRejection {}
 
-impl Saved {
-    /// The beginning of an exploration.
-    pub(super) fn beginning(first: u64) -> Self {
-        let tree = Arc::new(Tree::new(first));
-        Self { tree, next: Vec::new(), visited: 0, steps: 0, reached: Reached::default() }
+impl SearchCheckpoint {
+    /// The checkpoint of an exploration that has not started.
+    pub(super) fn initial(initial_fingerprint: u64) -> Self {
+        let tree = Arc::new(Tree::new(initial_fingerprint));
+        Self { tree, next_level: Vec::new(), visited: 0, steps: 0, reached: ScheduleProgress::default() }
     }
 
-    /// Writes a checkpoint for [`Saved::read`].
+    /// Writes a checkpoint for [`SearchCheckpoint::read`].
     ///
     /// # Errors
     ///
     /// If `out` cannot be written.
     pub fn write(&self, search: &Search, out: &mut impl Write) -> Result<()> {
-        self.write_for(Identity::of(search, 0), out)
+        self.write_for(SearchIdentity::of(search, 0), out)
     }
 
-    /// Reads a checkpoint of the same search. One from another version or build opens as the beginning of
-    /// the search; use [`Saved::read_for`] to learn of that.
+    /// Reads a checkpoint of the same search. A checkpoint from another version or build silently
+    /// restarts the search; use [`SearchCheckpoint::read_for`] to detect that case.
     ///
     /// # Errors
     ///
-    /// If `from` cannot be read, is damaged, or belongs to another search or behaviour.
-    pub fn read(search: &Search, from: &mut impl BufRead) -> Result<Self> {
-        Self::read_for(Identity::of(search, 0), from)?.or_else(|why| match why {
-            Unverified::Version | Unverified::Code => search
-                .with_explorer(&Exemptions::default(), |explorer| Self::beginning(explorer.fingerprint()))
+    /// If `reader` cannot be read, is damaged, or belongs to another search or behaviour.
+    pub fn read(search: &Search, reader: &mut impl BufRead) -> Result<Self> {
+        Self::read_for(SearchIdentity::of(search, 0), reader)?.or_else(|rejection| match rejection {
+            CheckpointRejection::Version | CheckpointRejection::Code => search
+                .with_explorer(&Exemptions::default(), |explorer| Self::initial(explorer.fingerprint()))
                 .map_err(Error::other),
-            Unverified::Damaged | Unverified::Behaviour => Err(Error::new(ErrorKind::InvalidData, why)),
+            CheckpointRejection::Damaged | CheckpointRejection::Behaviour => {
+                Err(Error::new(ErrorKind::InvalidData, rejection))
+            }
         })
     }
 
-    /// Writes a checkpoint for [`Saved::read_for`].
+    /// Writes a checkpoint for [`SearchCheckpoint::read_for`].
     ///
     /// # Errors
     ///
     /// If `out` cannot be written.
-    pub fn write_for(&self, identity: Identity, out: &mut impl Write) -> Result<()> {
+    pub fn write_for(&self, identity: SearchIdentity, out: &mut impl Write) -> Result<()> {
         write!(out, "{MAGIC}{FORMAT}")?;
-        let mut sum = Hasher::new();
-        let mut put = |bytes: &[u8]| {
-            sum.update(bytes);
+        let mut checksum = Hasher::new();
+        let mut write_bytes = |bytes: &[u8]| {
+            checksum.update(bytes);
             out.write_all(bytes)
         };
-        let Reached { elections, commits, acknowledged, .. } = self.reached;
-        let head = [
-            [identity.search, identity.code, identity.behaviour],
+        let ScheduleProgress { elections, commits, acknowledged, .. } = self.reached;
+        let header = [
+            [identity.search_hash, identity.code_hash, identity.behaviour_hash],
             [elections, commits, acknowledged],
             [self.visited, self.steps, self.tree.levels.len() as u64],
         ];
-        head.iter().flatten().try_for_each(|number| put(&number.to_le_bytes()))?;
-        for level in self.tree.levels.iter().chain([&self.next]) {
-            put(&(level.len() as u64).to_le_bytes())?;
+        header.iter().flatten().try_for_each(|number| write_bytes(&number.to_le_bytes()))?;
+        for level in self.tree.levels.iter().chain([&self.next_level]) {
+            write_bytes(&(level.len() as u64).to_le_bytes())?;
             for Branch { parent, choice } in level {
-                put(&parent.to_le_bytes())?;
-                put(&choice.to_bytes())?;
+                write_bytes(&parent.to_le_bytes())?;
+                write_bytes(&choice.to_bytes())?;
             }
         }
-        for prints in self.tree.tables() {
-            put(&(prints.len() as u64).to_le_bytes())?;
-            prints.iter().try_for_each(|print| put(&print.to_le_bytes()))?;
+        for fingerprints in self.tree.sorted_tables() {
+            write_bytes(&(fingerprints.len() as u64).to_le_bytes())?;
+            fingerprints.iter().try_for_each(|fingerprint| write_bytes(&fingerprint.to_le_bytes()))?;
         }
-        out.write_all(&sum.finalize().to_le_bytes())
+        out.write_all(&checksum.finalize().to_le_bytes())
     }
 
     /// Reads a checkpoint, or returns why the search has to restart.
     ///
     /// # Errors
     ///
-    /// If `from` cannot be read, is not a checkpoint, or is a valid checkpoint of another search. Such a file
+    /// If `reader` cannot be read, is not a checkpoint, or is a valid checkpoint of another search. Such a file
     /// should not be overwritten.
     pub fn read_for(
-        identity: Identity,
-        from: &mut impl BufRead,
-    ) -> Result<std::result::Result<Self, Unverified>> {
-        let wrong = |what: &str| Err(Error::new(ErrorKind::InvalidData, what));
+        identity: SearchIdentity,
+        reader: &mut impl BufRead,
+    ) -> Result<std::result::Result<Self, CheckpointRejection>> {
+        let invalid_data = |message: &str| Err(Error::new(ErrorKind::InvalidData, message));
         let mut line = Vec::new();
-        from.take(200).read_until(b'\n', &mut line)?;
+        reader.take(200).read_until(b'\n', &mut line)?;
         match line.strip_prefix(MAGIC.as_bytes()) {
-            None => return wrong("this is not a checkpoint of `explore`"),
-            Some(format) if format != FORMAT.as_bytes() => return Ok(Err(Unverified::Version)),
+            None => return invalid_data("this is not a checkpoint of `explore`"),
+            Some(format) if format != FORMAT.as_bytes() => return Ok(Err(CheckpointRejection::Version)),
             Some(_) => {}
         }
-        match (Reader { from, sum: Hasher::new() }).checkpoint() {
-            Ok((stored, _)) if stored.code != identity.code => Ok(Err(Unverified::Code)),
-            Ok((stored, _)) if stored.search != identity.search => {
-                wrong("this checkpoint is for a different cluster, bounds or system, or has other waivers")
+        match (CheckpointReader { reader, checksum: Hasher::new() }).read_checkpoint() {
+            Ok((stored, _)) if stored.code_hash != identity.code_hash => Ok(Err(CheckpointRejection::Code)),
+            Ok((stored, _)) if stored.search_hash != identity.search_hash => invalid_data(
+                "this checkpoint is for a different cluster, bounds or system, or has other waivers",
+            ),
+            Ok((stored, _)) if stored.behaviour_hash != identity.behaviour_hash => {
+                Ok(Err(CheckpointRejection::Behaviour))
             }
-            Ok((stored, _)) if stored.behaviour != identity.behaviour => Ok(Err(Unverified::Behaviour)),
-            Ok((_, saved)) => Ok(Ok(saved)),
+            Ok((_, checkpoint)) => Ok(Ok(checkpoint)),
             Err(error) if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData) => {
-                Ok(Err(Unverified::Damaged))
+                Ok(Err(CheckpointRejection::Damaged))
             }
             Err(error) => Err(error),
         }
@@ -185,47 +189,51 @@ impl Saved {
 }
 
 /// Reads the binary part of a checkpoint, and computes its checksum.
-struct Reader<R> {
-    from: R,
-    sum: Hasher,
+struct CheckpointReader<R> {
+    reader: R,
+    checksum: Hasher,
 }
 
-impl<R: BufRead> Reader<R> {
-    fn checkpoint(mut self) -> Result<(Identity, Saved)> {
-        let identity = Identity { search: self.number()?, code: self.number()?, behaviour: self.number()? };
-        let mut reached = Reached::default();
+impl<R: BufRead> CheckpointReader<R> {
+    fn read_checkpoint(mut self) -> Result<(SearchIdentity, SearchCheckpoint)> {
+        let identity = SearchIdentity {
+            search_hash: self.read_u64()?,
+            code_hash: self.read_u64()?,
+            behaviour_hash: self.read_u64()?,
+        };
+        let mut reached = ScheduleProgress::default();
         for field in [&mut reached.elections, &mut reached.commits, &mut reached.acknowledged] {
-            *field = self.number()?;
+            *field = self.read_u64()?;
         }
-        let (visited, steps) = (self.number()?, self.number()?);
-        let levels = self.list(|reader| reader.list(Self::branch))?;
-        let next = self.list(Self::branch)?;
-        let (seen, judged) = (self.list(Self::number)?, self.list(Self::number)?);
-        let expected = self.sum.clone().finalize();
-        if u32::from_le_bytes(self.bytes()?) != expected || !self.from.fill_buf()?.is_empty() {
+        let (visited, steps) = (self.read_u64()?, self.read_u64()?);
+        let levels = self.read_list(|reader| reader.read_list(Self::read_branch))?;
+        let next_level = self.read_list(Self::read_branch)?;
+        let (seen, checked) = (self.read_list(Self::read_u64)?, self.read_list(Self::read_u64)?);
+        let expected = self.checksum.clone().finalize();
+        if u32::from_le_bytes(self.read_bytes()?) != expected || !self.reader.fill_buf()?.is_empty() {
             return Err(ErrorKind::InvalidData.into());
         }
-        let tree = Arc::new(Tree::of(levels, seen, judged));
-        Ok((identity, Saved { tree, next, visited, steps, reached }))
+        let tree = Arc::new(Tree::from_parts(levels, seen, checked));
+        Ok((identity, SearchCheckpoint { tree, next_level, visited, steps, reached }))
     }
 
-    fn bytes<const N: usize>(&mut self) -> Result<[u8; N]> {
+    fn read_bytes<const N: usize>(&mut self) -> Result<[u8; N]> {
         let mut bytes = [0; N];
-        self.from.read_exact(&mut bytes)?;
-        self.sum.update(&bytes);
+        self.reader.read_exact(&mut bytes)?;
+        self.checksum.update(&bytes);
         Ok(bytes)
     }
 
-    fn number(&mut self) -> Result<u64> {
-        self.bytes().map(u64::from_le_bytes)
+    fn read_u64(&mut self) -> Result<u64> {
+        self.read_bytes().map(u64::from_le_bytes)
     }
 
-    fn list<T>(&mut self, item: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
-        (0..self.number()?).map(|_| item(self)).collect()
+    fn read_list<T>(&mut self, read_item: impl Fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        (0..self.read_u64()?).map(|_| read_item(self)).collect()
     }
 
-    fn branch(&mut self) -> Result<Branch> {
-        let parent = u32::from_le_bytes(self.bytes()?);
-        Ok(Branch { parent, choice: Choice::from_bytes(self.bytes()?).ok_or(ErrorKind::InvalidData)? })
+    fn read_branch(&mut self) -> Result<Branch> {
+        let parent = u32::from_le_bytes(self.read_bytes()?);
+        Ok(Branch { parent, choice: Choice::from_bytes(self.read_bytes()?).ok_or(ErrorKind::InvalidData)? })
     }
 }

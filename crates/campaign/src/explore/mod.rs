@@ -1,9 +1,10 @@
 //! Explores every schedule of a small cluster up to a bound, the shortest ones first.
 //!
-//! States are visited level by level: first all that need one choice, then all that need two. A state that was found before
-//! is not visited again. [`whitewater_sim::explore`] says what counts as a state, and as a choice. Threads look at states
-//! (`worker`), and the calling thread adds what they find to the tree of states (`tree`), always in the same order. So the
-//! number of threads changes nothing but the time.
+//! The search is breadth-first: it visits all states that are one choice away, then all that are
+//! two away, and never visits a state twice. [`whitewater_sim::explore`] defines states and
+//! choices. Worker threads expand states (`worker`), and the calling thread merges their results
+//! into the state tree (`tree`) in a fixed order, so the number of threads does not affect the
+//! result.
 
 mod checkpoint;
 mod progress_estimate;
@@ -12,68 +13,71 @@ mod tree;
 mod visit;
 mod worker;
 
-pub use checkpoint::{Identity, Saved, Unverified};
-pub use progress_estimate::left;
+pub use checkpoint::{CheckpointRejection, SearchCheckpoint, SearchIdentity};
+pub use progress_estimate::estimate_remaining_states;
 pub use worker::Search;
 
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::explore::Reached;
+use whitewater_sim::explore::ScheduleProgress;
 use whitewater_sim::replica::Unsupported;
 
-/// The threads call this after each state. If it returns true, they end the current round early.
-pub type Pause<'a> = &'a (dyn Fn() -> bool + Sync);
+#[doc(hidden)]
+pub use crate::compat::explore::*;
 
-/// Called after each round with the result so far, and with a position that can be saved unless a violation
-/// was found. If it returns false, the search stops.
-pub type Progress<'a> = &'a mut dyn FnMut(&Explored, Option<&Saved>) -> bool;
+/// Called by the workers after each state. If it returns true, they end the current round early.
+pub type PauseCheck<'a> = &'a (dyn Fn() -> bool + Sync);
+
+/// Called after each round with the result so far and, unless a violation was found, a checkpoint.
+/// If it returns false, the search stops.
+pub type ProgressCallback<'a> = &'a mut dyn FnMut(&ExploreResult, Option<&SearchCheckpoint>) -> bool;
 
 /// The limits of an exploration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The number of threads. It does not change the result.
     pub threads: usize,
-    /// How many bytes of memory the states may need.
+    /// The memory limit for the stored states, in bytes.
     pub memory: usize,
 }
 
-/// How an exploration has ended.
+/// Why an exploration ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum EndReason {
     /// Every state was visited.
     Complete,
-    /// Every state was visited that needs as many choices as were allowed, and there are others.
+    /// The depth limit was reached: all states within it were visited, and deeper states exist.
     Longest,
     /// A property is violated.
     Violated,
     /// The memory was used up.
     Memory,
-    /// The caller has ended it.
+    /// The caller stopped it.
     Stopped,
 }
 
 /// A schedule that violates a property.
 #[derive(Clone, Debug)]
 pub struct Violation {
-    /// What was found.
+    /// The violation.
     pub finding: Finding,
     /// The schedule as a scenario.
     pub plan: Plan,
 }
 
-/// What an exploration has found.
+/// The statistics and violations of an exploration.
 #[derive(Clone, Debug)]
-pub struct Explored {
-    /// How it has ended.
-    pub end: End,
+pub struct ExploreResult {
+    /// Why the exploration ended.
+    pub end: EndReason,
     /// How many states were found.
     pub states: u64,
-    /// How many of them there are for each number of choices, without the level that is being found.
+    /// The number of states at each depth, excluding the level that is still being discovered.
     pub levels: Vec<u64>,
     /// How many states of the last level were visited.
     pub visited: u64,
-    /// How many steps lead from one state to another.
+    /// The number of state transitions.
     pub steps: u64,
     /// Whether messages could arrive any number of times.
     pub repeats: bool,
@@ -81,10 +85,10 @@ pub struct Explored {
     pub violations: Vec<Violation>,
 }
 
-impl Explored {
-    /// How many choices lead to the states that were visited last. All schedules with fewer were explored.
+impl ExploreResult {
+    /// The depth of the last visited level, in choices. All shorter schedules were explored.
     #[must_use]
-    pub fn length(&self) -> usize {
+    pub fn depth(&self) -> usize {
         self.levels.len().saturating_sub(1)
     }
 }
@@ -93,27 +97,28 @@ impl Explored {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Outcome {
-    /// What was found.
-    pub explored: Explored,
-    /// How far the schedules got.
-    pub reached: Reached,
+    /// The statistics and violations.
+    pub explored: ExploreResult,
+    /// The protocol milestones that the schedules reached, such as elections and commits.
+    pub reached: ScheduleProgress,
     /// The search finished without electing a leader, although its bounds allow an election. It proves
     /// nothing.
     pub is_vacuous: bool,
-    /// Where to resume, if the search is unfinished.
-    pub rest: Option<Saved>,
+    /// The checkpoint to resume from, if the search is unfinished.
+    pub rest: Option<SearchCheckpoint>,
 }
 
 impl Outcome {
     /// Returns true if the search covered its bounds, found no violation, and is not vacuous.
     #[must_use]
     pub fn passed(&self) -> bool {
-        matches!(self.explored.end, End::Complete | End::Longest) && !self.is_vacuous
+        matches!(self.explored.end, EndReason::Complete | EndReason::Longest) && !self.is_vacuous
     }
 }
 
-/// Explores a cluster, from the beginning or from where it was stopped. Calls `goes_on` after every few thousand states,
-/// which may end the exploration. Returns from where it can go on if it is not over.
+/// Explores a cluster, from the initial state or from a checkpoint. Calls `should_continue` every few
+/// thousand states and stops if it returns false. Also returns a checkpoint if the search is
+/// unfinished.
 ///
 /// # Errors
 ///
@@ -125,12 +130,12 @@ impl Outcome {
 pub fn explore(
     search: &Search,
     limits: Limits,
-    from: Option<Saved>,
-    goes_on: &mut dyn FnMut(&Explored) -> bool,
-) -> Result<(Explored, Option<Saved>), Unsupported> {
+    resume_from: Option<SearchCheckpoint>,
+    should_continue: &mut dyn FnMut(&ExploreResult) -> bool,
+) -> Result<(ExploreResult, Option<SearchCheckpoint>), Unsupported> {
     let outcome =
-        explore_with(search, &Exemptions::default(), limits, from, &|| false, &mut |explored, _| {
-            goes_on(explored)
+        explore_with(search, &Exemptions::default(), limits, resume_from, &|| false, &mut |explored, _| {
+            should_continue(explored)
         })?;
     if outcome.is_vacuous {
         let name = &search.plan.system.name;
@@ -155,23 +160,32 @@ pub fn explore_with(
     search: &Search,
     exemptions: &Exemptions,
     limits: Limits,
-    from: Option<Saved>,
-    pause: Pause<'_>,
-    progress: Progress<'_>,
+    resume_from: Option<SearchCheckpoint>,
+    should_pause: PauseCheck<'_>,
+    on_progress: ProgressCallback<'_>,
 ) -> Result<Outcome, Unsupported> {
-    let (first, repeats, counts_elections) = search.with_explorer(exemptions, |explorer| {
-        (explorer.fingerprint(), explorer.repeats_messages(), explorer.reached().is_some())
-    })?;
-    let from = from.unwrap_or_else(|| Saved::beginning(first));
-    let (explored, last) = visit::visit(search, exemptions, limits, (from, repeats), pause, progress)?;
-    let mut outcome = Outcome { explored, reached: last.reached, is_vacuous: false, rest: None };
+    let (initial_fingerprint, repeats_messages, counts_elections) = search
+        .with_explorer(exemptions, |explorer| {
+            (explorer.fingerprint(), explorer.repeats_messages(), explorer.reached().is_some())
+        })?;
+    let resume_from = resume_from.unwrap_or_else(|| SearchCheckpoint::initial(initial_fingerprint));
+    let (explored, checkpoint) = visit::search_breadth_first(
+        search,
+        exemptions,
+        limits,
+        (resume_from, repeats_messages),
+        should_pause,
+        on_progress,
+    )?;
+    let mut outcome = Outcome { explored, reached: checkpoint.reached, is_vacuous: false, rest: None };
     match outcome.explored.end {
-        End::Violated => {}
-        End::Memory | End::Stopped => outcome.rest = Some(last),
-        end @ (End::Complete | End::Longest) => {
-            let elects_later = spot_check::confirm(search, exemptions)? && end == End::Longest;
-            let is_ruled_out = search.bounds.timeouts == 0 || elects_later;
-            outcome.is_vacuous = counts_elections && last.reached.elections == 0 && !is_ruled_out;
+        EndReason::Violated => {}
+        EndReason::Memory | EndReason::Stopped => outcome.rest = Some(checkpoint),
+        end @ (EndReason::Complete | EndReason::Longest) => {
+            let elects_later = spot_check::cross_check(search, exemptions)? && end == EndReason::Longest;
+            let is_election_out_of_bounds = search.bounds.timeouts == 0 || elects_later;
+            outcome.is_vacuous =
+                counts_elections && checkpoint.reached.elections == 0 && !is_election_out_of_bounds;
         }
     }
     Ok(outcome)

@@ -1,95 +1,94 @@
-//! The states that were found, each with the way on which it was found first.
+//! The discovered states, each with the path by which it was first reached.
 
 use whitewater_sim::explore::{Choice, Table};
 
-/// How many bytes an entry of the table needs.
-const ENTRY: usize = 9;
+const TABLE_ENTRY_BYTES: usize = 9;
 
-/// How a state was found first: from which state of the level before, and by which choice.
+/// The edge by which a state was first reached: its parent in the previous level, and the choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Branch {
     pub parent: u32,
     pub choice: Choice,
 }
 
-/// All states so far. Level `n` has those that need `n` choices.
+/// All states discovered so far. Level `n` holds those that are `n` choices from the initial state.
 #[derive(Debug, Default)]
 pub(super) struct Tree {
-    /// The levels from 1 on. Level 0 is the beginning.
+    /// Levels 1 and up. Level 0 is the initial state.
     pub levels: Vec<Vec<Branch>>,
     seen: Table<()>,
-    judged: Table<()>,
+    checked: Table<()>,
 }
 
 impl Tree {
-    /// A tree with nothing but the first state.
-    pub(super) fn new(first: u64) -> Self {
+    /// A tree that contains only the initial state.
+    pub(super) fn new(initial_fingerprint: u64) -> Self {
         let mut tree = Self::default();
-        tree.see(first);
+        tree.insert(initial_fingerprint);
         tree
     }
 
-    /// The tree with these levels and tables.
-    pub(super) fn of(levels: Vec<Vec<Branch>>, seen: Vec<u64>, judged: Vec<u64>) -> Self {
-        let table = |prints: Vec<u64>| prints.into_iter().map(|print| (print, ())).collect();
-        Self { levels, seen: table(seen), judged: table(judged) }
+    pub(super) fn from_parts(levels: Vec<Vec<Branch>>, seen: Vec<u64>, checked: Vec<u64>) -> Self {
+        let table =
+            |fingerprints: Vec<u64>| fingerprints.into_iter().map(|fingerprint| (fingerprint, ())).collect();
+        Self { levels, seen: table(seen), checked: table(checked) }
     }
 
-    /// Both tables, sorted.
-    pub(super) fn tables(&self) -> [Vec<u64>; 2] {
-        [&self.seen, &self.judged].map(|table| {
-            let mut prints: Vec<u64> = table.keys().copied().collect();
-            prints.sort_unstable();
-            prints
+    /// The fingerprints of the discovered states and of the checked states, each sorted.
+    pub(super) fn sorted_tables(&self) -> [Vec<u64>; 2] {
+        [&self.seen, &self.checked].map(|table| {
+            let mut fingerprints: Vec<u64> = table.keys().copied().collect();
+            fingerprints.sort_unstable();
+            fingerprints
         })
     }
 
-    /// How many states there are.
-    pub(super) fn states(&self) -> u64 {
+    pub(super) fn state_count(&self) -> u64 {
         self.seen.len() as u64
     }
 
-    /// How many states need this many choices.
+    /// The number of states in a level.
     pub(super) fn width(&self, level: usize) -> usize {
-        level.checked_sub(1).map_or(1, |before| self.levels[before].len())
+        level.checked_sub(1).map_or(1, |previous| self.levels[previous].len())
     }
 
-    pub(super) fn has_seen(&self, print: u64) -> bool {
-        self.seen.contains_key(&print)
+    pub(super) fn contains(&self, fingerprint: u64) -> bool {
+        self.seen.contains_key(&fingerprint)
     }
 
-    /// Adds a state. Returns false if it was there.
-    pub(super) fn see(&mut self, print: u64) -> bool {
-        self.seen.insert(print, ()).is_none()
+    /// Adds a state. Returns false if it was already present.
+    pub(super) fn insert(&mut self, fingerprint: u64) -> bool {
+        self.seen.insert(fingerprint, ()).is_none()
     }
 
-    pub(super) fn has_judged(&self, print: u64) -> bool {
-        self.judged.contains_key(&print)
+    pub(super) fn is_checked(&self, fingerprint: u64) -> bool {
+        self.checked.contains_key(&fingerprint)
     }
 
-    pub(super) fn note_judged(&mut self, prints: impl IntoIterator<Item = u64>) {
-        self.judged.extend(prints.into_iter().map(|print| (print, ())));
+    pub(super) fn mark_checked(&mut self, fingerprints: impl IntoIterator<Item = u64>) {
+        self.checked.extend(fingerprints.into_iter().map(|fingerprint| (fingerprint, ())));
     }
 
-    /// The states on the way to state `number` of a level, by their numbers, without the beginning.
-    pub(super) fn way(&self, level: usize, number: u32, way: &mut Vec<u32>) {
-        way.clear();
-        let mut number = number;
+    /// Computes the path to a state, as one index per level, excluding the initial state.
+    pub(super) fn path(&self, level: usize, index: u32, path: &mut Vec<u32>) {
+        path.clear();
+        let mut index = index;
         for states in self.levels[..level].iter().rev() {
-            way.push(number);
-            number = states[number as usize].parent;
+            path.push(index);
+            index = states[index as usize].parent;
         }
-        way.reverse();
+        path.reverse();
     }
 
-    /// How many bytes the tree needs at most while `more` states are added. A table that is full moves to one of twice its
-    /// size.
-    pub(super) fn bytes(&self, more: usize) -> usize {
-        let table = |table: &Table<()>| match table.len() + more > table.capacity() {
-            true => 3 * table.capacity().max(more) * ENTRY,
-            false => table.capacity() * ENTRY,
-        };
+    /// The peak memory use while `additional` states are added. A full table is copied into one of twice its
+    /// size, so both exist at once.
+    pub(super) fn peak_bytes(&self, additional: usize) -> usize {
+        let table_bytes =
+            |table_bytes: &Table<()>| match table_bytes.len() + additional > table_bytes.capacity() {
+                true => 3 * table_bytes.capacity().max(additional) * TABLE_ENTRY_BYTES,
+                false => table_bytes.capacity() * TABLE_ENTRY_BYTES,
+            };
         let branches: usize = self.levels.iter().map(Vec::capacity).sum();
-        table(&self.seen) + table(&self.judged) + (branches + more) * size_of::<Branch>()
+        table_bytes(&self.seen) + table_bytes(&self.checked) + (branches + additional) * size_of::<Branch>()
     }
 }

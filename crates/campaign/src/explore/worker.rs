@@ -1,65 +1,66 @@
-//! The threads of an exploration. Each has a cluster of its own and takes a few states at a time.
+//! The worker threads of an exploration. Each owns a cluster and expands one chunk of states at a
+//! time.
 
 use crate::explore::tree::{Branch, Tree};
-use crate::explore::{Pause, Violation};
-use crate::jobs::batch::MakeRunner;
+use crate::explore::{PauseCheck, Violation};
+use crate::jobs::batch::RunnerFactory;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::explore::{Bounds, Choice, Explorer, Grain, Reached, Table};
+use whitewater_sim::explore::{Bounds, Choice, Explorer, Granularity, ScheduleProgress, Table};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 
-/// How many states a thread takes at a time. Neighbours have most of their way in common.
-const PIECE: u32 = 512;
+/// The number of states that a worker takes at a time. Adjacent states share most of their path.
+const CHUNK_SIZE: u32 = 512;
 
-/// States of one level to look at.
+/// A range of states of one level to expand.
 #[derive(Clone, Debug)]
 pub(super) struct Task {
     pub tree: Arc<Tree>,
     pub level: usize,
     pub states: Range<u32>,
-    /// How many pieces were taken.
-    pub taken: Arc<AtomicU32>,
+    /// The number of chunks that workers have claimed.
+    pub chunks_taken: Arc<AtomicU32>,
 }
 
-/// What a thread has found in one piece.
+/// The result of expanding one chunk of states.
 #[derive(Debug, Default)]
-pub(super) struct Piece {
-    /// The number of its first state, by which pieces are put in order.
+pub(super) struct ChunkResult {
+    /// The index of the chunk's first state, used to order the chunks.
     pub first: u32,
     /// States that may be new, with their fingerprints.
-    pub found: Vec<(Branch, u64)>,
-    /// Parts of states that were judged and hold.
-    pub judged: Vec<u64>,
-    /// The states in which something is violated.
-    pub violated: Vec<(u32, Finding)>,
-    /// How many choices there were.
+    pub successors: Vec<(Branch, u64)>,
+    /// The fingerprints of the state projections that were checked and passed.
+    pub checked: Vec<u64>,
+    /// The states that violate a property.
+    pub violations: Vec<(u32, Finding)>,
+    /// The number of transitions out of the visited states.
     pub choices: u64,
     /// How many states were visited.
     pub visited: u64,
-    /// How far the schedules have got.
-    pub reached: Reached,
-    /// The failure of an external program that ended the piece, and the length of its schedule.
+    /// The protocol milestones that the schedules reached.
+    pub reached: ScheduleProgress,
+    /// The failure of an external program that ended the chunk, and the length of its schedule.
     pub program_failure: Option<(Violation, usize)>,
 }
 
-/// What an exploration is about.
+/// The definition of an exploration: the cluster, the bounds and the system.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// The cluster: the nodes, the system and the disks of this plan count.
+    /// The cluster. Only the nodes, the system and the disks of this plan are used.
     pub plan: Plan,
-    /// How often things may happen.
+    /// How often each kind of event may occur.
     pub bounds: Bounds,
-    /// What counts as one choice.
-    pub grain: Grain,
-    /// The largest number of choices.
+    /// The granularity: what counts as one choice.
+    pub grain: Granularity,
+    /// The maximum depth, in choices.
     pub most: Option<usize>,
-    /// Makes runners of the system.
-    pub runner: MakeRunner,
+    /// Creates runners for the system under test.
+    pub runner: RunnerFactory,
 }
 
 impl Search {
@@ -69,96 +70,96 @@ impl Search {
         runner
     }
 
-    /// Lets `work` use an explorer of this cluster.
+    /// Calls a closure with a new explorer of this cluster.
     ///
     /// # Errors
     ///
-    /// If the system cannot run it.
+    /// If the system cannot run this cluster or does not support exploration.
     pub(super) fn with_explorer<T>(
         &self,
         exemptions: &Exemptions,
-        work: impl FnOnce(&mut dyn Explorer) -> T,
+        f: impl FnOnce(&mut dyn Explorer) -> T,
     ) -> Result<T, Unsupported> {
         let runner = self.new_runner(exemptions);
         let explorer = runner.explorer(&self.plan, self.bounds, self.grain)?;
         let name = &self.plan.system.name;
         let mut explorer =
             explorer.ok_or_else(|| Unsupported(format!("{name} does not support `explore`")))?;
-        Ok(work(explorer.as_mut()))
+        Ok(f(explorer.as_mut()))
     }
 }
 
-/// Looks at the states of a task, piece by piece, until none is left.
-pub(super) fn work(
+/// Claims and expands chunks of a task until none is left.
+pub(super) fn process_task(
     explorer: &mut dyn Explorer,
-    way: &mut Vec<u32>,
+    path: &mut Vec<u32>,
     task: &Task,
-    pause: Pause<'_>,
-) -> Result<Vec<Piece>, Unsupported> {
-    let mut pieces = Vec::new();
+    should_pause: PauseCheck<'_>,
+) -> Result<Vec<ChunkResult>, Unsupported> {
+    let mut chunks = Vec::new();
     loop {
-        let first = task.states.start + PIECE * task.taken.fetch_add(1, Ordering::Relaxed);
+        let first = task.states.start + CHUNK_SIZE * task.chunks_taken.fetch_add(1, Ordering::Relaxed);
         if first >= task.states.end {
-            return Ok(pieces);
+            return Ok(chunks);
         }
-        let states = first..task.states.end.min(first + PIECE);
-        let mut piece = Piece { first, ..Piece::default() };
-        if let Err(refusal) = look_at(explorer, way, task, states.clone(), pause, &mut piece) {
-            let (finding, plan, length) = explorer.program_failure().ok_or(refusal)?;
-            piece.program_failure = Some((Violation { finding, plan }, length));
+        let states = first..task.states.end.min(first + CHUNK_SIZE);
+        let mut chunk = ChunkResult { first, ..ChunkResult::default() };
+        if let Err(error) = expand_chunk(explorer, path, task, states.clone(), should_pause, &mut chunk) {
+            let (finding, plan, length) = explorer.program_failure().ok_or(error)?;
+            chunk.program_failure = Some((Violation { finding, plan }, length));
         }
-        let is_cut_short = piece.program_failure.is_some() || piece.visited < states.len() as u64;
-        pieces.push(piece);
+        let is_cut_short = chunk.program_failure.is_some() || chunk.visited < states.len() as u64;
+        chunks.push(chunk);
         if is_cut_short {
-            // Later pieces would be dropped, so no thread needs to take them.
-            task.taken.fetch_max(task.states.len() as u32 / PIECE + 1, Ordering::Relaxed);
+            // Later chunks would be dropped, so stop all workers from claiming them.
+            task.chunks_taken.fetch_max(task.states.len() as u32 / CHUNK_SIZE + 1, Ordering::Relaxed);
         }
     }
 }
 
-fn look_at(
+fn expand_chunk(
     explorer: &mut dyn Explorer,
-    here: &mut Vec<u32>,
+    current_path: &mut Vec<u32>,
     task: &Task,
     states: Range<u32>,
-    pause: Pause<'_>,
-    piece: &mut Piece,
+    should_pause: PauseCheck<'_>,
+    chunk: &mut ChunkResult,
 ) -> Result<(), Unsupported> {
     let Task { tree, level, .. } = task;
-    let (mut judged, mut way) = (Table::<()>::default(), Vec::new());
-    for number in states {
-        if piece.visited > 0 && pause() {
+    let (mut checked, mut path) = (Table::<()>::default(), Vec::new());
+    for index in states {
+        if chunk.visited > 0 && should_pause() {
             break;
         }
-        piece.visited += 1;
-        tree.way(*level, number, &mut way);
-        let kept = here.iter().zip(&way).take_while(|(a, b)| a == b).count();
+        chunk.visited += 1;
+        tree.path(*level, index, &mut path);
+        let shared_prefix = current_path.iter().zip(&path).take_while(|(a, b)| a == b).count();
         let choices: Vec<Choice> =
-            (kept..*level).map(|level| tree.levels[level][way[level] as usize].choice).collect();
-        explorer.go(kept, &choices);
-        std::mem::swap(here, &mut way);
-        let print = explorer.judged_by();
-        let is_expected = tree.has_seen(explorer.fingerprint());
-        if !is_expected || !tree.has_judged(print) && !judged.contains_key(&print) {
+            (shared_prefix..*level).map(|level| tree.levels[level][path[level] as usize].choice).collect();
+        explorer.go(shared_prefix, &choices);
+        std::mem::swap(current_path, &mut path);
+        let check_key = explorer.judged_by();
+        let is_expected = tree.contains(explorer.fingerprint());
+        if !is_expected || !tree.is_checked(check_key) && !checked.contains_key(&check_key) {
             let finding = explorer.judge()?;
-            piece.reached.merge(explorer.reached().unwrap_or_default());
+            chunk.reached.merge(explorer.reached().unwrap_or_default());
             if let Some(finding) = finding {
-                piece.violated.push((number, finding));
+                chunk.violations.push((index, finding));
                 continue;
             }
             if !is_expected {
-                let why = "replaying the same events led to a different cluster state: the system \
+                let message = "replaying the same events led to a different cluster state: the system \
                            has changed, is not deterministic, or has fingerprints that omit some state";
-                return Err(Unsupported(why.to_owned()));
+                return Err(Unsupported(message.to_owned()));
             }
-            judged.insert(print, ());
-            piece.judged.push(print);
+            checked.insert(check_key, ());
+            chunk.checked.push(check_key);
         }
-        let Piece { found, choices, .. } = piece;
-        explorer.look_ahead(&mut |choice, print| {
+        let ChunkResult { successors, choices, .. } = chunk;
+        explorer.look_ahead(&mut |choice, fingerprint| {
             *choices += 1;
-            if !tree.has_seen(print) {
-                found.push((Branch { parent: number, choice }, print));
+            if !tree.contains(fingerprint) {
+                successors.push((Branch { parent: index, choice }, fingerprint));
             }
         })?;
     }

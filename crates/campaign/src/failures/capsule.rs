@@ -1,23 +1,26 @@
 //! Capsules: a failing run as a scenario file that needs nothing else to replay.
 //!
-//! A capsule is the scenario with every random draw written out, together with what the run found. A replay of a
-//! capsule goes on to the end of the plan, even if the original run ended early.
+//! A capsule is the scenario with every random draw resolved, plus the failure that the run found.
+//! A replay continues to the end of the plan, even if the original run ended early.
 
-use crate::jobs::batch::{Batch, MakeRunner};
-use crate::shrink::Shrunk;
+use crate::jobs::batch::{Batch, RunnerFactory};
+use crate::shrink::ShrinkResult;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_scenario::ladder::encode;
 use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_scenario::scenario::found::{Found, ShrunkFrom};
+use whitewater_scenario::scenario::capsule::{RecordedFailure, ShrunkFrom};
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
 
-/// Returns the text of a capsule for a run of `plan` that ended in `verdict`, with its ladder of digests. `schema` is
-/// the path from the capsule to the schema, for editors.
+#[doc(hidden)]
+pub use crate::compat::capsule::*;
+
+/// Returns the capsule text for a run of `plan` that ended in `verdict`, including its intermediate
+/// digests. `schema` is the path from the capsule to the JSON schema, for editors.
 #[must_use]
 pub fn capsule(
     batch: &Batch<'_>,
@@ -26,10 +29,10 @@ pub fn capsule(
     finding: &Finding,
     schema: Option<&str>,
 ) -> String {
-    let found = found(verdict, finding);
+    let found = recorded_failure(verdict, finding);
     if found.is_unmet_expectation() {
-        return with_schema(
-            Scenario::written_with(
+        return add_schema(
+            Scenario::format_plan_with(
                 &single_run(plan),
                 Some(&found),
                 batch.scenario.about(),
@@ -38,7 +41,7 @@ pub fn capsule(
             schema,
         );
     }
-    pointed(batch.scenario.resolved(plan, Some(&found)), schema)
+    replace_schema(batch.scenario.resolved_text(plan, Some(&found)), schema)
 }
 
 /// The plan with a fixed seed, without the expectations that apply to many seeds together.
@@ -47,17 +50,18 @@ pub fn single_run(plan: &Plan) -> Plan {
     Plan { free: false, drawn: Vec::new(), ..plan.clone().without_pooled_expectations() }
 }
 
-/// Returns the text of a capsule for a plan that was shrunk from another run. It runs the plan once more for that.
-/// Returns `None` if the run does not violate the property, or the plan is outside the limits of a scenario.
+/// Returns the capsule text for a plan that was shrunk from another run. Reruns the plan to do so.
+/// Returns `None` if the run does not violate the property, or the plan exceeds the limits of the
+/// scenario format.
 #[must_use]
 pub fn small_capsule(
     plan: &Plan,
     property: Property,
-    runner: MakeRunner,
-    from: &ShrunkFrom,
+    runner: RunnerFactory,
+    origin: &ShrunkFrom,
     schema: Option<&str>,
 ) -> Option<String> {
-    small_capsule_with(plan, property, runner, from, schema, &Exemptions::default())
+    small_capsule_with(plan, property, runner, origin, schema, &Exemptions::default())
 }
 
 /// Like [`small_capsule`], for a run with waivers or known failures. The capsule records them.
@@ -65,38 +69,38 @@ pub fn small_capsule(
 pub fn small_capsule_with(
     plan: &Plan,
     property: Property,
-    runner: MakeRunner,
-    from: &ShrunkFrom,
+    runner: RunnerFactory,
+    origin: &ShrunkFrom,
     schema: Option<&str>,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    small(plan, property, runner, from, schema, "", exemptions)
+    shrunk_capsule_text(plan, property, runner, origin, schema, "", exemptions)
 }
 
-/// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The text also says what was proven
-/// about the faults that are left.
+/// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The text also says
+/// whether every remaining fault is needed.
 #[must_use]
 pub fn shrunk_capsule(
-    shrunk: &Shrunk,
+    shrunk: &ShrinkResult,
     property: Property,
-    runner: MakeRunner,
-    from: &ShrunkFrom,
+    runner: RunnerFactory,
+    origin: &ShrunkFrom,
     schema: Option<&str>,
 ) -> Option<String> {
-    shrunk_capsule_with(shrunk, property, runner, from, schema, &Exemptions::default())
+    shrunk_capsule_with(shrunk, property, runner, origin, schema, &Exemptions::default())
 }
 
 /// Like [`shrunk_capsule`], for a run with waivers or known failures. The capsule records them.
 #[must_use]
 pub fn shrunk_capsule_with(
-    shrunk: &Shrunk,
+    shrunk: &ShrinkResult,
     property: Property,
-    runner: MakeRunner,
-    from: &ShrunkFrom,
+    runner: RunnerFactory,
+    origin: &ShrunkFrom,
     schema: Option<&str>,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    let proven = match (shrunk.needs_every_fault(), shrunk.needs.is_empty()) {
+    let minimality_note = match (shrunk.needs_every_fault(), shrunk.needs.is_empty()) {
         (true, _) if has_random_faults(&shrunk.plan.network) => {
             " The network still loses, duplicates or reorders messages at random."
         }
@@ -104,7 +108,7 @@ pub fn shrunk_capsule_with(
         (true, false) => " Every remaining fault is needed.",
         (false, _) => " The shrink budget ran out, so some remaining faults may be unnecessary.",
     };
-    small(&shrunk.plan, property, runner, from, schema, proven, exemptions)
+    shrunk_capsule_text(&shrunk.plan, property, runner, origin, schema, minimality_note, exemptions)
 }
 
 fn has_random_faults(network: &NetworkPlan) -> bool {
@@ -114,30 +118,33 @@ fn has_random_faults(network: &NetworkPlan) -> bool {
     })
 }
 
-/// Returns the text of a small capsule. `proven` is what it says about its faults.
-fn small(
+/// Returns the capsule text for a shrunk plan. `minimality_note` is appended to its description.
+fn shrunk_capsule_text(
     plan: &Plan,
     property: Property,
-    runner: MakeRunner,
-    from: &ShrunkFrom,
+    runner: RunnerFactory,
+    origin: &ShrunkFrom,
     schema: Option<&str>,
-    proven: &str,
+    minimality_note: &str,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    let found = Found { shrunk_from: Some(from.clone()), ..found_again(plan, property, runner, exemptions)? };
+    let found = RecordedFailure {
+        shrunk_from: Some(origin.clone()),
+        ..rerun_for_failure(plan, property, runner, exemptions)?
+    };
     let size = match found.step {
         step if property == Property::Progress => format!("a run that stalls at step {step}"),
         // The shrinker accepts more steps in return for fewer faults or less randomness.
-        step if step > from.steps => format!("a simpler run of {step} steps"),
-        step => format!("{step} of its {} steps", from.steps),
+        step if step > origin.steps => format!("a simpler run of {step} steps"),
+        step => format!("{step} of its {} steps", origin.steps),
     };
-    let about = format!(
-        "Violates {}. Shrunk from seed {} of `{}` to {size}.{proven}",
+    let description = format!(
+        "Violates {}. Shrunk from seed {} of `{}` to {size}.{minimality_note}",
         property.name(),
-        from.seed,
-        from.scenario
+        origin.seed,
+        origin.scenario
     );
-    let text = with_schema(Scenario::written_with(plan, Some(&found), &about, exemptions), schema);
+    let text = add_schema(Scenario::format_plan_with(plan, Some(&found), &description, exemptions), schema);
     // Shrinking can leave the limits of the scenario format, as with a run of less than 1 ms.
     Scenario::parse("capsule", &text).is_ok().then_some(text)
 }
@@ -148,10 +155,10 @@ fn small(
 pub fn explored_capsule(
     plan: &Plan,
     property: Property,
-    runner: MakeRunner,
-    about: &str,
+    runner: RunnerFactory,
+    description: &str,
 ) -> Option<(String, u64)> {
-    explored_capsule_with(plan, property, runner, about, &Exemptions::default())
+    explored_capsule_with(plan, property, runner, description, &Exemptions::default())
 }
 
 /// Like [`explored_capsule`], for a search with waivers. The capsule records them.
@@ -159,30 +166,30 @@ pub fn explored_capsule(
 pub fn explored_capsule_with(
     plan: &Plan,
     property: Property,
-    runner: MakeRunner,
-    about: &str,
+    runner: RunnerFactory,
+    description: &str,
     exemptions: &Exemptions,
 ) -> Option<(String, u64)> {
-    let found = found_again(plan, property, runner, exemptions)?;
-    Some((Scenario::written_with(plan, Some(&found), about, exemptions), found.step))
+    let found = rerun_for_failure(plan, property, runner, exemptions)?;
+    Some((Scenario::format_plan_with(plan, Some(&found), description, exemptions), found.step))
 }
 
-/// Runs a plan, and returns what it finds of this property.
-fn found_again(
+/// Reruns a plan and returns its violation of this property, if any.
+fn rerun_for_failure(
     plan: &Plan,
     property: Property,
-    runner: MakeRunner,
+    runner: RunnerFactory,
     exemptions: &Exemptions,
-) -> Option<Found> {
+) -> Option<RecordedFailure> {
     let settings = Settings { keep: Keep::Nothing, ladder: true, ..Settings::default() };
     let mut runner = runner();
     runner.exempt(exemptions);
     let verdict = runner.run(plan.clone(), &settings).ok()?;
-    Some(found(&verdict, verdict.found_of(property)?))
+    Some(recorded_failure(&verdict, verdict.failure_of(property)?))
 }
 
 /// Adds the path of the schema to the text of a scenario that has none.
-fn with_schema(text: String, schema: Option<&str>) -> String {
+fn add_schema(text: String, schema: Option<&str>) -> String {
     match schema {
         None => text,
         Some(schema) => {
@@ -192,41 +199,41 @@ fn with_schema(text: String, schema: Option<&str>) -> String {
     }
 }
 
-/// What a run found, in the form that a capsule stores.
-pub(crate) fn found(verdict: &Verdict, finding: &Finding) -> Found {
-    Found {
+/// Converts a violation to the form that a capsule stores.
+pub(crate) fn recorded_failure(verdict: &Verdict, finding: &Finding) -> RecordedFailure {
+    RecordedFailure {
         property: finding.property,
         step: u64::from(finding.at.step.max(1)),
         time: Some(finding.at.time),
         digest: verdict.digest,
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         system: Some(verdict.system.clone()),
-        facts: facts(finding),
+        facts: fact_texts(finding),
         ladder: Some(encode(&verdict.ladder)),
         shrunk_from: None,
     }
 }
 
-/// Returns the scenario of one run with every random draw written out. It does not run the plan, so the text says
-/// nothing about findings.
+/// Returns the scenario of one run with every random draw resolved. The plan is not run, so the
+/// text records no failure.
 #[must_use]
-pub fn written_out(batch: &Batch<'_>, seed: u64, schema: Option<&str>) -> String {
-    pointed(batch.scenario.resolved(&batch.plan(seed), None), schema)
+pub fn resolved_scenario(batch: &Batch<'_>, seed: u64, schema: Option<&str>) -> String {
+    replace_schema(batch.scenario.resolved_text(&batch.plan(seed), None), schema)
 }
 
 /// The facts of a finding, as text.
 #[must_use]
-pub fn facts(finding: &Finding) -> Vec<String> {
+pub fn fact_texts(finding: &Finding) -> Vec<String> {
     finding.facts.iter().map(|fact| fact.text.clone()).collect()
 }
 
 /// Replaces the path of the schema in the text of a scenario file.
-fn pointed(text: String, schema: Option<&str>) -> String {
-    const SCHEMA: &str = "  \"$schema\": ";
+fn replace_schema(text: String, schema: Option<&str>) -> String {
+    const SCHEMA_PREFIX: &str = "  \"$schema\": ";
     let Some(schema) = schema else { return text };
-    let line = |line: &str| match line.starts_with(SCHEMA) {
-        true => format!("{SCHEMA}\"{}\",\n", schema.replace('\\', "\\\\").replace('"', "\\\"")),
-        false => format!("{line}\n"),
+    let rewrite_line = |rewrite_line: &str| match rewrite_line.starts_with(SCHEMA_PREFIX) {
+        true => format!("{SCHEMA_PREFIX}\"{}\",\n", schema.replace('\\', "\\\\").replace('"', "\\\"")),
+        false => format!("{rewrite_line}\n"),
     };
-    text.lines().map(line).collect()
+    text.lines().map(rewrite_line).collect()
 }

@@ -7,11 +7,14 @@ use std::borrow::Cow;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, NodeId};
-use whitewater_scenario::scenario::found::Found;
-use whitewater_sim::verdict::{Measured, Outcome, Verdict};
+use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+
+#[doc(hidden)]
+pub use crate::compat::finding::*;
 
 /// The finding that makes this run a failure. For a run that passed, the violation that it expected, if any.
-pub(crate) fn failure(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
+pub(crate) fn primary_finding(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
     match (verdict.outcome(), &verdict.stalled) {
         _ if unmet_expectation(verdict).is_some() => expectation_finding(verdict).map(Cow::Owned),
         (Outcome::Unmet, Some(stall)) => Some(Cow::Borrowed(stall)),
@@ -20,27 +23,27 @@ pub(crate) fn failure(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
 }
 
 /// The first unmet expectation of a run that has no other reason to fail.
-pub(crate) fn unmet_expectation(verdict: &Verdict) -> Option<&Measured> {
+pub(crate) fn unmet_expectation(verdict: &Verdict) -> Option<&ExpectationResult> {
     verdict.unmet().next().filter(|_| verdict.outcome() == Outcome::Unmet && verdict.stalled.is_none())
 }
 
 /// The finding of this run that corresponds to the failure that a capsule records.
 #[must_use]
-pub fn counterpart<'a>(verdict: &'a Verdict, found: &Found) -> Option<Cow<'a, Finding>> {
+pub fn matching_finding<'a>(verdict: &'a Verdict, found: &RecordedFailure) -> Option<Cow<'a, Finding>> {
     match found.is_unmet_expectation() {
         true => expectation_finding(verdict).map(Cow::Owned),
-        false => verdict.found_of(found.property).map(Cow::Borrowed),
+        false => verdict.failure_of(found.property).map(Cow::Borrowed),
     }
 }
 
-/// The start of the fact that this expectation was not met. The measured value follows.
+/// The prefix of the fact that reports an unmet expectation. The measured value follows it.
 pub(crate) fn fact_prefix(expectation: &str) -> String {
-    format!("{}{expectation}, measured ", Found::EXPECTED)
+    format!("{}{expectation}, measured ", RecordedFailure::EXPECTATION_PREFIX)
 }
 
 fn expectation_finding(verdict: &Verdict) -> Option<Finding> {
     let at = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
-    let fact = |unmet: &Measured| Fact::new(at, fact_prefix(&unmet.what) + &unmet.measured);
-    let facts: Vec<Fact> = verdict.unmet_but_stall().map(fact).collect();
+    let to_fact = |unmet: &ExpectationResult| Fact::new(at, fact_prefix(&unmet.what) + &unmet.measured);
+    let facts: Vec<Fact> = verdict.unmet_except_stall().map(to_fact).collect();
     (!facts.is_empty()).then_some(Finding { property: Property::Progress, at, facts })
 }

@@ -1,4 +1,4 @@
-//! One part of a campaign: a scenario, its seeds, the system that runs it, and the changes that the user asked for.
+//! A batch: a scenario, its seeds, the system that runs it, and the user's overrides.
 
 use crate::jobs::seeds::SeedRange;
 use whitewater_scenario::plan::Plan;
@@ -6,10 +6,13 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 
-/// A function that makes a runner of one system. Each thread makes its own runner.
-pub type MakeRunner = fn() -> Box<dyn Runner>;
+#[doc(hidden)]
+pub use crate::compat::batch::*;
 
-/// The changes that the user makes to every scenario.
+/// Creates a runner for one system. Each thread creates its own runner.
+pub type RunnerFactory = fn() -> Box<dyn Runner>;
+
+/// The user's overrides, applied to every scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overrides {
     /// The system to use instead of the one in the scenario.
@@ -19,14 +22,14 @@ pub struct Overrides {
 }
 
 impl Overrides {
-    /// Applies the changes to a plan.
+    /// Applies the overrides to a plan.
     ///
-    /// Another system replaces the one in the scenario. The features and the planted bug stay, because the scenario is about
-    /// them. A system that does not know them refuses the plan.
+    /// Overriding the system keeps the scenario's features and planted bug, because they are what the
+    /// scenario tests. A system that does not support them rejects the plan.
     pub fn apply(&self, plan: &mut Plan) {
         // Naming the scenario's own system must not drop the options that the scenario sets for it.
         if let Some(name) = self.system.as_ref().filter(|name| **name != plan.system.name) {
-            plan.system = plan.system.moved_to(name);
+            plan.system = plan.system.for_system(name);
             plan.drawn.retain(|(path, _)| !path.starts_with("system"));
         }
         if self.bug.is_some() {
@@ -42,13 +45,13 @@ pub struct Batch<'a> {
     pub scenario: &'a Scenario,
     /// The seeds to run.
     pub seeds: SeedRange,
-    /// What the user changes in the plan.
+    /// The user's overrides for each plan.
     pub overrides: &'a Overrides,
-    /// Makes runners of the system that the plan names.
-    pub runner: MakeRunner,
+    /// Creates runners for the system that the plan names.
+    pub runner: RunnerFactory,
 }
 
-/// The former name of [`Batch`].
+/// A deprecated alias of [`Batch`].
 #[deprecated(note = "use `Batch`")]
 pub type Leg<'a> = Batch<'a>;
 
@@ -63,30 +66,30 @@ impl Batch<'_> {
 
     /// Returns the reason why the system cannot run the scenario with every seed, if there is one.
     #[must_use]
-    pub fn refusal(&self) -> Option<Unsupported> {
-        let own = self.scenario.plan(self.seeds.first());
-        if let Some(other) = self.overrides.system.as_ref().filter(|other| **other != own.system.name)
-            && let Some(why) = about_its_system(&own, other)
+    pub fn unsupported_reason(&self) -> Option<Unsupported> {
+        let base_plan = self.scenario.plan(self.seeds.first());
+        if let Some(name) = self.overrides.system.as_ref().filter(|name| **name != base_plan.system.name)
+            && let Some(reason) = system_dependency(&base_plan, name)
         {
-            return Some(Unsupported(why));
+            return Some(Unsupported(reason));
         }
         let mut runner = (self.runner)();
-        let mut choices = self.scenario.choices();
-        if self.overrides.system.as_ref().is_some_and(|name| *name != own.system.name) {
+        let mut choices = self.scenario.system_configs();
+        if self.overrides.system.as_ref().is_some_and(|name| *name != base_plan.system.name) {
             choices.truncate(1);
         }
         choices.into_iter().find_map(|system| {
-            let mut plan = Plan { system, ..own.clone() };
+            let mut plan = Plan { system, ..base_plan.clone() };
             self.overrides.apply(&mut plan);
             runner.refusal(&plan)
         })
     }
 }
 
-/// Returns the reason why a plan only makes sense on the system that it names, if there is one.
-fn about_its_system(plan: &Plan, other: &str) -> Option<String> {
+/// Returns why a plan depends on the system that it names and cannot run on another, if it does.
+fn system_dependency(plan: &Plan, other_system: &str) -> Option<String> {
     let name = &plan.system.name;
-    if plan.counts_messages() {
+    if plan.selects_nth_message() {
         Some(match name.as_str() {
             "whitewater" => "this scenario depends on the built-in Raft's message order".to_owned(),
             _ => format!("this scenario depends on the message order of the system `{name}`"),
@@ -94,7 +97,7 @@ fn about_its_system(plan: &Plan, other: &str) -> Option<String> {
     } else if plan.expects_snapshots() {
         Some(format!(
             "this scenario needs snapshots; enable them with the system's own option, such as \
-             `--set 'system={{\"{other}\":{{\"snapshot_every\":5}}}}'`"
+             `--set 'system={{\"{other_system}\":{{\"snapshot_every\":5}}}}'`"
         ))
     } else {
         None

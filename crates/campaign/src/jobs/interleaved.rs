@@ -1,6 +1,7 @@
-//! Keeps several runs in progress on one thread, for a system that waits less that way.
+//! Interleaves several runs on one thread, so that less time is spent waiting for the system.
 //!
-//! A failure of the system's process ends all of them. The caller repeats them alone, to find the run that causes it.
+//! A failure of the system's process aborts all of them. The caller then repeats each run alone, to
+//! find the one that causes the failure.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -15,81 +16,84 @@ pub(crate) struct Interleaved<K, T> {
 }
 
 /// The runs that were in progress when the system's process failed.
-pub(crate) struct Aborted<K, T> {
+pub(crate) struct AbortedRuns<K, T> {
     pub(crate) keys: Vec<K>,
-    /// Their results, which describe the failure, the most direct first. Empty if the process may only have been slow.
-    pub(crate) witnesses: Vec<T>,
+    /// Their results, starting with the run that hit the failure. Empty after a timeout, because the
+    /// process may only have been slow.
+    pub(crate) results: Vec<T>,
 }
 
 struct Slot<K, T> {
     /// `None` if the slot is free.
     key: Option<K>,
-    lane: Rc<Lane<T>>,
+    cell: Rc<TaskCell<T>>,
 }
 
-/// Where a task takes its runner from, and leaves it with the result.
-struct Lane<T> {
+/// Shared with a task, which stores its result here and returns its runner for reuse.
+struct TaskCell<T> {
     runner: Cell<Option<Box<dyn Runner>>>,
     result: Cell<Option<T>>,
 }
 
 impl<K, T: 'static> Interleaved<K, T> {
-    /// Allows up to `limit` runs at a time, or none if the system could not take two.
+    /// Allows up to `limit` concurrent runs. Interleaving is disabled if fewer than two are possible.
     pub(crate) fn new(interleaver: Option<&dyn Interleaver>, limit: usize) -> Self {
         let limit = interleaver.map_or(0, |interleaver| interleaver.limit().min(limit));
-        let slot =
-            |_| Slot { key: None, lane: Rc::new(Lane { runner: Cell::new(None), result: Cell::new(None) }) };
+        let new_slot = |_| Slot {
+            key: None,
+            cell: Rc::new(TaskCell { runner: Cell::new(None), result: Cell::new(None) }),
+        };
         Self {
             session: interleaver.filter(|_| limit > 1).map(Interleaver::open),
-            slots: (0..limit).map(slot).collect(),
+            slots: (0..limit).map(new_slot).collect(),
         }
     }
 
     /// Returns true if another run can be started.
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn has_free_slot(&self) -> bool {
         self.session.is_some() && self.slots.iter().any(|slot| slot.key.is_none())
     }
 
-    /// A run that is in progress, if there is one.
-    pub(crate) fn any(&self) -> Option<&K> {
+    /// The key of any run in progress.
+    pub(crate) fn any_running(&self) -> Option<&K> {
         self.slots.iter().find_map(|slot| slot.key.as_ref())
     }
 
-    /// Starts a run. There must be room for it.
+    /// Starts a run. There must be a free slot.
     pub(crate) fn start(
         &mut self,
         key: K,
         new_runner: impl FnOnce() -> Box<dyn Runner>,
         run: impl FnOnce(&mut dyn Runner) -> T + 'static,
     ) {
-        let free = self.slots.iter_mut().enumerate().find(|(_, slot)| slot.key.is_none());
-        let ((number, slot), session) =
-            free.zip(self.session.as_mut()).expect("the caller has checked for room");
+        let free_slot = self.slots.iter_mut().enumerate().find(|(_, slot)| slot.key.is_none());
+        let ((index, slot), session) =
+            free_slot.zip(self.session.as_mut()).expect("the caller has checked for room");
         slot.key = Some(key);
-        let (lane, mut runner) = (Rc::clone(&slot.lane), slot.lane.runner.take().unwrap_or_else(new_runner));
+        let (cell, mut runner) = (Rc::clone(&slot.cell), slot.cell.runner.take().unwrap_or_else(new_runner));
         let task = move || {
-            lane.result.set(Some(run(runner.as_mut())));
-            lane.runner.set(Some(runner));
+            cell.result.set(Some(run(runner.as_mut())));
+            cell.runner.set(Some(runner));
         };
-        session.start(number, Box::new(task));
+        session.start(index, Box::new(task));
     }
 
     /// Continues until a run ends, and returns its key and its result. Returns `None` if none is in progress.
     /// After an error, there is no room for further runs.
-    pub(crate) fn wait(&mut self) -> Option<Result<(K, T), Aborted<K, T>>> {
-        self.any()?;
-        let witnesses = match self.session.as_mut()?.wait() {
-            Ok(number) => {
-                let slot = &mut self.slots[number];
-                return slot.key.take().zip(slot.lane.result.take()).map(Ok);
+    pub(crate) fn wait(&mut self) -> Option<Result<(K, T), AbortedRuns<K, T>>> {
+        self.any_running()?;
+        let results = match self.session.as_mut()?.wait() {
+            Ok(index) => {
+                let slot = &mut self.slots[index];
+                return slot.key.take().zip(slot.cell.result.take()).map(Ok);
             }
-            Err(Failure::Broke(first)) => {
-                self.slots.swap(0, first);
-                self.slots.iter().filter_map(|slot| slot.lane.result.take()).collect()
+            Err(Failure::Broke(culprit)) => {
+                self.slots.swap(0, culprit);
+                self.slots.iter().filter_map(|slot| slot.cell.result.take()).collect()
             }
             Err(Failure::TimedOut | _) => Vec::new(),
         };
         self.session = None;
-        Some(Err(Aborted { keys: self.slots.drain(..).filter_map(|slot| slot.key).collect(), witnesses }))
+        Some(Err(AbortedRuns { keys: self.slots.drain(..).filter_map(|slot| slot.key).collect(), results }))
     }
 }

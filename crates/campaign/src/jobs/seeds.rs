@@ -6,6 +6,9 @@ use std::iter::once;
 use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
 
+#[doc(hidden)]
+pub use crate::compat::seeds::*;
+
 /// The seed before a gap and the seed after it.
 type Gap = (u64, u64);
 
@@ -21,7 +24,7 @@ pub struct SeedRange {
 impl SeedRange {
     /// A range with one seed.
     #[must_use]
-    pub fn one(seed: u64) -> Self {
+    pub fn single(seed: u64) -> Self {
         Self { first: seed, last: seed, gaps: &[] }
     }
 
@@ -59,22 +62,22 @@ impl SeedRange {
     /// The seeds that are at most `max`, if there are any.
     #[must_use]
     pub fn up_to(self, max: u64) -> Option<Self> {
-        let (gaps, part) = self.parts().take_while(|part| part.first <= max).enumerate().last()?;
-        Some(Self { first: self.first, last: part.last.min(max), gaps: &self.gaps[..gaps] })
+        let (gap_count, part) = self.parts().take_while(|part| part.first <= max).enumerate().last()?;
+        Some(Self { first: self.first, last: part.last.min(max), gaps: &self.gaps[..gap_count] })
     }
 
     /// The seeds as a list such as `1,5..9`. `None` if there are no gaps.
     #[must_use]
-    pub fn list(self) -> Option<String> {
-        let item =
-            |part: Self| if part.first == part.last { part.first.to_string() } else { part.argument() };
-        (!self.gaps.is_empty()).then(|| self.parts().map(item).collect::<Vec<_>>().join(","))
+    pub fn to_list(self) -> Option<String> {
+        let format_part =
+            |part: Self| if part.first == part.last { part.first.to_string() } else { part.to_argument() };
+        (!self.gaps.is_empty()).then(|| self.parts().map(format_part).collect::<Vec<_>>().join(","))
     }
 
     /// The value of `--seeds` that selects exactly these seeds.
     #[must_use]
-    pub fn argument(self) -> String {
-        self.list().unwrap_or_else(|| format!("{}..{}", self.first, self.last))
+    pub fn to_argument(self) -> String {
+        self.to_list().unwrap_or_else(|| format!("{}..{}", self.first, self.last))
     }
 
     /// The union of one or more contiguous ranges.
@@ -93,8 +96,8 @@ impl SeedRange {
 
 /// [`SeedRange`] is `Copy`, so it cannot own its gaps. Each distinct list is allocated once and never freed.
 fn intern(gaps: Vec<Gap>) -> &'static [Gap] {
-    static LISTS: Mutex<BTreeSet<&[Gap]>> = Mutex::new(BTreeSet::new());
-    let mut lists = LISTS.lock().unwrap_or_else(PoisonError::into_inner);
+    static INTERNED: Mutex<BTreeSet<&[Gap]>> = Mutex::new(BTreeSet::new());
+    let mut lists = INTERNED.lock().unwrap_or_else(PoisonError::into_inner);
     let list = lists.get(gaps.as_slice()).copied().unwrap_or_else(|| gaps.leak());
     lists.insert(list);
     list
@@ -104,47 +107,47 @@ impl fmt::Display for SeedRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.first == self.last {
             true => write!(f, "seed {}", self.first),
-            false => write!(f, "seeds {}", self.argument()),
+            false => write!(f, "seeds {}", self.to_argument()),
         }
     }
 }
 
-/// The error for a text that is not a seed or a range of seeds.
+/// The error returned when parsing an invalid seed or seed range.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NoSeed(String);
+pub struct ParseSeedError(String);
 
-impl fmt::Display for NoSeed {
+impl fmt::Display for ParseSeedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl std::error::Error for NoSeed {}
+impl std::error::Error for ParseSeedError {}
 
 impl FromStr for SeedRange {
-    type Err = NoSeed;
+    type Err = ParseSeedError;
 
     /// Parses an inclusive range (`A..B` or `A-B`), or a comma-separated list of seeds and ranges. A number `N`
     /// on its own means `1..N`.
-    fn from_str(text: &str) -> Result<Self, NoSeed> {
+    fn from_str(text: &str) -> Result<Self, ParseSeedError> {
         if let Ok(count) = parse_seed(text.trim()) {
-            let zero = "the number of seeds must be at least 1; for seed 0, write 0..0";
-            return Self::new(1, count).ok_or_else(|| NoSeed(zero.to_owned()));
+            let message = "the number of seeds must be at least 1; for seed 0, write 0..0";
+            return Self::new(1, count).ok_or_else(|| ParseSeedError(message.to_owned()));
         }
         text.split(',').map(|item| parse_item(item.trim())).collect::<Result<_, _>>().map(Self::union)
     }
 }
 
 /// Parses one seed or one range of a list.
-fn parse_item(item: &str) -> Result<SeedRange, NoSeed> {
+fn parse_item(item: &str) -> Result<SeedRange, ParseSeedError> {
     let (first, last) = item.split_once("..").or_else(|| item.split_once('-')).unwrap_or((item, item));
     if first.is_empty() || last.is_empty() {
-        return Err(NoSeed(
+        return Err(ParseSeedError(
             "a seed is missing; expected a count (200), a range (1-10) or a list (1,5,9)".to_owned(),
         ));
     }
     SeedRange::new(parse_seed(first)?, parse_seed(last)?)
-        .ok_or_else(|| NoSeed(format!("the range `{item}` is empty; put the lower seed first")))
+        .ok_or_else(|| ParseSeedError(format!("the range `{item}` is empty; put the lower seed first")))
 }
 
 /// Parses a seed in decimal, or in hexadecimal after `0x`.
@@ -152,14 +155,14 @@ fn parse_item(item: &str) -> Result<SeedRange, NoSeed> {
 /// # Errors
 ///
 /// Returns an error if the text is anything else, or the number is above 2^64-1.
-pub fn parse_seed(text: &str) -> Result<u64, NoSeed> {
+pub fn parse_seed(text: &str) -> Result<u64, ParseSeedError> {
     let (digits, radix) = match text.strip_prefix("0x") {
         Some(hex) => (hex, 16),
         None => (text, 10),
     };
-    let plain = digits.chars().all(|digit| digit.is_digit(radix));
-    u64::from_str_radix(digits, radix).ok().filter(|_| plain).ok_or_else(|| {
-        NoSeed(format!(
+    let is_all_digits = digits.chars().all(|digit| digit.is_digit(radix));
+    u64::from_str_radix(digits, radix).ok().filter(|_| is_all_digits).ok_or_else(|| {
+        ParseSeedError(format!(
             "`{text}` is not a seed: expected a number from 0 to {}, decimal or 0x hexadecimal",
             u64::MAX
         ))
@@ -171,18 +174,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_include_both_ends_and_a_lone_number_counts_from_one() {
-        let range =
+    fn seed_range_is_inclusive_and_bare_count_starts_at_1() {
+        let parse =
             |text: &str| text.parse::<SeedRange>().map(|range| (range.first(), range.last(), range.count()));
-        assert_eq!(range("3..5"), Ok((3, 5, 3)));
-        assert_eq!(range("500"), Ok((1, 500, 500)));
-        assert_eq!(range("0..0"), Ok((0, 0, 1)));
-        assert_eq!(range("0x10..0xff"), Ok((16, 255, 240)));
-        assert_eq!(range("0..18446744073709551615"), Ok((0, u64::MAX, 1 << 64)));
+        assert_eq!(parse("3..5"), Ok((3, 5, 3)));
+        assert_eq!(parse("500"), Ok((1, 500, 500)));
+        assert_eq!(parse("0..0"), Ok((0, 0, 1)));
+        assert_eq!(parse("0x10..0xff"), Ok((16, 255, 240)));
+        assert_eq!(parse("0..18446744073709551615"), Ok((0, u64::MAX, 1 << 64)));
     }
 
     #[test]
-    fn what_is_no_seed_is_refused() {
+    fn invalid_seed_ranges_are_rejected() {
         for text in [
             "",
             "..",
@@ -217,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_sorted_and_joined_and_read_back() {
+    fn seed_lists_are_sorted_merged_and_round_trip() {
         for (text, argument, count) in [
             ("1-10", "1..10", 10),
             ("9, 1,5", "1,5,9", 3),
@@ -226,13 +229,13 @@ mod tests {
             ("0,0xffffffffffffffff,0xffffffffffffffff", "0,18446744073709551615", 2),
         ] {
             let seeds: SeedRange = text.parse().unwrap();
-            assert_eq!((seeds.argument().as_str(), seeds.count()), (argument, count));
+            assert_eq!((seeds.to_argument().as_str(), seeds.count()), (argument, count));
             assert_eq!(argument.parse(), Ok(seeds));
         }
     }
 
     #[test]
-    fn a_prefix_keeps_its_gaps() {
+    fn up_to_preserves_gaps_in_seed_list() {
         let seeds: SeedRange = "2,5-7,9".parse().unwrap();
         assert_eq!(seeds.up_to(1), None);
         for (max, prefix) in [(4, "2..2"), (5, "2,5"), (8, "2,5-7"), (99, "2,5-7,9")] {
@@ -241,8 +244,8 @@ mod tests {
     }
 
     #[test]
-    fn ranges_read_like_ranges() {
-        assert_eq!(SeedRange::one(42).to_string(), "seed 42");
+    fn display_formats_single_seed_and_range() {
+        assert_eq!(SeedRange::single(42).to_string(), "seed 42");
         assert_eq!("2".parse::<SeedRange>().unwrap().to_string(), "seeds 1..2");
     }
 }

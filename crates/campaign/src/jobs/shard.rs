@@ -1,10 +1,14 @@
 //! Divides the seeds of a campaign among machines that do not communicate.
 //!
-//! The remainder of a seed decides its shard. So every seed belongs to exactly one shard, for any range of seeds.
+//! A seed's remainder modulo the shard count selects its shard, so every seed belongs to exactly
+//! one shard, for any range of seeds.
 
 use crate::jobs::seeds::SeedRange;
 use std::fmt;
 use std::str::FromStr;
+
+#[doc(hidden)]
+pub use crate::compat::shard::*;
 
 /// One shard of a campaign, such as 1 of 3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -12,20 +16,20 @@ pub struct Shard {
     /// The number of this shard, counted from 1.
     number: u64,
     /// The number of shards.
-    of: u64,
+    total: u64,
 }
 
 impl Shard {
     /// The only shard of a campaign that is not divided.
-    pub const WHOLE: Self = Self { number: 1, of: 1 };
+    pub const WHOLE: Self = Self { number: 1, total: 1 };
 
-    /// The largest number of shards that the command runs and merges.
+    /// The maximum number of shards that the CLI runs and merges.
     pub const MAX_COUNT: u64 = 1_000_000;
 
-    /// Shard `number` of `of` shards. Returns `None` unless `number` is from 1 to `of`.
+    /// Creates a shard. Returns `None` unless `number` is between 1 and the total number of shards.
     #[must_use]
-    pub fn new(number: u64, of: u64) -> Option<Self> {
-        (1..=of).contains(&number).then_some(Self { number, of })
+    pub fn new(number: u64, total: u64) -> Option<Self> {
+        (1..=total).contains(&number).then_some(Self { number, total })
     }
 
     /// The number of this shard, counted from 1.
@@ -36,19 +40,18 @@ impl Shard {
 
     /// The number of shards.
     #[must_use]
-    pub fn of(self) -> u64 {
-        self.of
+    pub fn total(self) -> u64 {
+        self.total
     }
 
-    /// The seed at position `place` among the seeds of this shard in a range. Positions are counted from 0. `None` if
-    /// the shard has fewer seeds.
+    /// This shard's seed at a zero-based position within a range. `None` if it has fewer seeds.
     #[must_use]
-    pub fn seed(self, seeds: SeedRange, place: u64) -> Option<u64> {
-        let mut place = u128::from(place);
+    pub fn seed(self, seeds: SeedRange, position: u64) -> Option<u64> {
+        let mut position = u128::from(position);
         for part in seeds.parts() {
-            match place.checked_sub(self.count(part)) {
-                Some(rest) => place = rest,
-                None => return Some(part.first() + self.first_offset(part) + place as u64 * self.of),
+            match position.checked_sub(self.count(part)) {
+                Some(rest) => position = rest,
+                None => return Some(part.first() + self.first_offset(part) + position as u64 * self.total),
             }
         }
         None
@@ -57,44 +60,49 @@ impl Shard {
     /// The number of seeds in a range that belong to this shard.
     #[must_use]
     pub fn count(self, seeds: SeedRange) -> u128 {
-        let from_first = |part: SeedRange| part.count().saturating_sub(self.first_offset(part).into());
-        seeds.parts().map(|part| from_first(part).div_ceil(self.of.into())).sum()
+        let count_from_first = |part: SeedRange| part.count().saturating_sub(self.first_offset(part).into());
+        seeds.parts().map(|part| count_from_first(part).div_ceil(self.total.into())).sum()
     }
 
     /// The distance from the first seed of a range to the first seed of this shard.
     fn first_offset(self, seeds: SeedRange) -> u64 {
-        let (wanted, got) = (self.number % self.of, seeds.first() % self.of);
-        if wanted >= got { wanted - got } else { self.of - (got - wanted) }
+        let (shard_residue, first_residue) = (self.number % self.total, seeds.first() % self.total);
+        if shard_residue >= first_residue {
+            shard_residue - first_residue
+        } else {
+            self.total - (first_residue - shard_residue)
+        }
     }
 }
 
 impl fmt::Display for Shard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.number, self.of)
+        write!(f, "{}/{}", self.number, self.total)
     }
 }
 
-/// The error for a text that is not a shard.
+/// The error returned when parsing an invalid shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NoShard(String);
+pub struct ParseShardError(String);
 
-impl fmt::Display for NoShard {
+impl fmt::Display for ParseShardError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` is not a shard: expected M/N with M from 1 to N, such as 1/3", self.0)
     }
 }
 
-impl std::error::Error for NoShard {}
+impl std::error::Error for ParseShardError {}
 
 impl FromStr for Shard {
-    type Err = NoShard;
+    type Err = ParseShardError;
 
     /// Parses `m/n`, with m from 1 to n.
-    fn from_str(text: &str) -> Result<Self, NoShard> {
-        let plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-        let numbers = text.split_once('/').filter(|(number, of)| plain(number) && plain(of));
-        let shard = numbers.and_then(|(number, of)| Self::new(number.parse().ok()?, of.parse().ok()?));
-        shard.ok_or_else(|| NoShard(text.to_owned()))
+    fn from_str(text: &str) -> Result<Self, ParseShardError> {
+        let is_all_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+        let numbers =
+            text.split_once('/').filter(|(number, total)| is_all_digits(number) && is_all_digits(total));
+        let shard = numbers.and_then(|(number, total)| Self::new(number.parse().ok()?, total.parse().ok()?));
+        shard.ok_or_else(|| ParseShardError(text.to_owned()))
     }
 }
 
@@ -104,29 +112,29 @@ mod tests {
 
     fn seeds_of(shard: &str, seeds: &str) -> Vec<u64> {
         let (shard, seeds): (Shard, SeedRange) = (shard.parse().unwrap(), seeds.parse().unwrap());
-        let own: Vec<u64> = (0..).map_while(|place| shard.seed(seeds, place)).collect();
-        assert_eq!(own.len() as u128, shard.count(seeds), "{shard} of {seeds}");
-        own
+        let shard_seeds: Vec<u64> = (0..).map_while(|position| shard.seed(seeds, position)).collect();
+        assert_eq!(shard_seeds.len() as u128, shard.count(seeds), "{shard} of {seeds}");
+        shard_seeds
     }
 
     #[test]
-    fn shards_are_disjoint_and_together_complete() {
+    fn shards_partition_the_seed_range() {
         assert_eq!(seeds_of("1/3", "1..7"), [1, 4, 7]);
         assert_eq!(seeds_of("3/3", "1..7"), [3, 6]);
         assert_eq!(seeds_of("1/1", "4..6"), [4, 5, 6]);
         assert_eq!(seeds_of("1/2", "1,4,6-9,15"), [1, 7, 9, 15]);
         for seeds in ["0,3,7-19,40", "0..20", "5..5", "7..30", "18446744073709551600..18446744073709551615"] {
-            for of in 1..8 {
+            for total in 1..8 {
                 let mut all: Vec<u64> =
-                    (1..=of).flat_map(|number| seeds_of(&format!("{number}/{of}"), seeds)).collect();
+                    (1..=total).flat_map(|number| seeds_of(&format!("{number}/{total}"), seeds)).collect();
                 all.sort_unstable();
-                assert_eq!(all, seeds_of("1/1", seeds), "{of} shards of {seeds}");
+                assert_eq!(all, seeds_of("1/1", seeds), "{total} shards of {seeds}");
             }
         }
     }
 
     #[test]
-    fn what_is_no_shard_is_refused() {
+    fn invalid_shard_specs_are_rejected() {
         for text in [
             "",
             "1",

@@ -1,75 +1,81 @@
-//! Finds out if a system accepts what a scenario asks of it: its options and its planted bug.
+//! Determines whether a system supports the options and the planted bug that a scenario selects.
 //!
-//! A system refuses a choice as a whole, with its own message. The parts to blame are the fewest parts without which
-//! the system accepts the choice.
+//! A system rejects a configuration as a whole, with its own message. The parts reported as
+//! unsupported are the smallest set whose removal makes the system accept it.
 
-use crate::jobs::batch::MakeRunner;
+use crate::jobs::batch::RunnerFactory;
 use whitewater_scenario::plan::{Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_scenario::scenario::asked::Part;
+use whitewater_scenario::scenario::system_config::ConfigPart;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 
-/// The largest number of parts that are considered.
-const MOST_PARTS: usize = 10;
+#[doc(hidden)]
+pub use crate::compat::support::*;
 
-/// Returns every part of the scenario's choice that this system refuses for at least one seed, with the reason.
+/// The maximum number of parts considered, because every subset is tried.
+const MAX_PARTS: usize = 10;
+
+/// Returns each part of the scenario's system configuration that this system rejects for at least
+/// one seed, with the reason.
 #[must_use]
-pub fn misfits(scenario: &Scenario, make: MakeRunner) -> Vec<(Part, String)> {
-    let mut fitting = Fitting { runner: make(), plan: scenario.plan(0) };
-    let mut misfits: Vec<(Part, String)> = Vec::new();
-    let choices = scenario.choices();
-    for choice in &choices {
-        // Every later choice differs from the first one in a single option. If the first was accepted, that option is
-        // to blame.
-        let other = choice.options.iter().find(|(name, value)| choices[0].options[*name] != **value);
-        let other = other.map(|(name, _)| Part::Option(name.clone()));
-        if other.as_ref().is_some_and(|other| misfits.iter().any(|(part, _)| part == other)) {
+pub fn unsupported_parts(scenario: &Scenario, make_runner: RunnerFactory) -> Vec<(ConfigPart, String)> {
+    let mut probe = SupportProbe { runner: make_runner(), plan: scenario.plan(0) };
+    let mut unsupported: Vec<(ConfigPart, String)> = Vec::new();
+    let configs = scenario.system_configs();
+    for config in &configs {
+        // Each later configuration differs from the first in a single option. If the first was
+        // accepted, a rejection is due to that option.
+        let changed = config.options.iter().find(|(name, value)| configs[0].options[*name] != **value);
+        let changed = changed.map(|(name, _)| ConfigPart::Option(name.clone()));
+        if changed.as_ref().is_some_and(|changed| unsupported.iter().any(|(part, _)| part == changed)) {
             continue;
         }
-        let choice = without(choice, misfits.iter().map(|(part, _)| part));
-        let Some(why) = fitting.refusal(&choice) else { continue };
-        let Some(parts) = other.map(|other| vec![other]).or_else(|| fitting.fewest(&choice)) else {
-            misfits.push((Part::System, why));
-            return misfits;
+        let config = without(config, unsupported.iter().map(|(part, _)| part));
+        let Some(reason) = probe.rejection_reason(&config) else { continue };
+        let Some(parts) =
+            changed.map(|changed| vec![changed]).or_else(|| probe.minimal_unsupported_set(&config))
+        else {
+            unsupported.push((ConfigPart::System, reason));
+            return unsupported;
         };
         for part in &parts {
-            let alone = without(&choice, parts.iter().filter(|other| *other != part));
-            misfits.extend(fitting.refusal(&alone).map(|why| (part.clone(), why)));
+            let with_only_part = without(&config, parts.iter().filter(|other| *other != part));
+            unsupported.extend(probe.rejection_reason(&with_only_part).map(|reason| (part.clone(), reason)));
         }
     }
-    misfits
+    unsupported
 }
 
-struct Fitting {
+struct SupportProbe {
     runner: Box<dyn Runner>,
     plan: Plan,
 }
 
-impl Fitting {
-    fn refusal(&mut self, choice: &SystemConfig) -> Option<String> {
-        let plan = Plan { system: choice.clone(), ..self.plan.clone() };
-        self.runner.refusal(&plan).map(|Unsupported(why)| why)
+impl SupportProbe {
+    fn rejection_reason(&mut self, config: &SystemConfig) -> Option<String> {
+        let plan = Plan { system: config.clone(), ..self.plan.clone() };
+        self.runner.refusal(&plan).map(|Unsupported(reason)| reason)
     }
 
-    /// Returns the fewest parts of a choice without which the system accepts it. Options that the system requires are
-    /// never among them.
-    fn fewest(&mut self, choice: &SystemConfig) -> Option<Vec<Part>> {
-        let parts: Vec<Part> = Part::all_of(choice).take(MOST_PARTS).collect();
-        let mut sets: Vec<u32> = (1..1 << parts.len()).collect();
-        sets.sort_by_key(|set| set.count_ones());
-        let chosen = |set: u32| parts.iter().enumerate().filter(move |(n, _)| set & 1 << n != 0);
-        let set = sets.into_iter().find(|set| {
-            let less = without(choice, chosen(*set).map(|(_, part)| part));
-            self.refusal(&less).is_none()
+    /// Returns the smallest set of parts whose removal makes the system accept the configuration. It
+    /// never includes options that the system requires.
+    fn minimal_unsupported_set(&mut self, config: &SystemConfig) -> Option<Vec<ConfigPart>> {
+        let parts: Vec<ConfigPart> = ConfigPart::all_of(config).take(MAX_PARTS).collect();
+        let mut masks: Vec<u32> = (1..1 << parts.len()).collect();
+        masks.sort_by_key(|mask| mask.count_ones());
+        let parts_in = |mask: u32| parts.iter().enumerate().filter(move |(n, _)| mask & 1 << n != 0);
+        let mask = masks.into_iter().find(|mask| {
+            let reduced = without(config, parts_in(*mask).map(|(_, part)| part));
+            self.rejection_reason(&reduced).is_none()
         });
-        set.map(|set| chosen(set).map(|(_, part)| part.clone()).collect())
+        mask.map(|mask| parts_in(mask).map(|(_, part)| part.clone()).collect())
     }
 }
 
-/// Returns the choice without these parts.
-fn without<'a>(choice: &SystemConfig, parts: impl Iterator<Item = &'a Part>) -> SystemConfig {
-    let mut less = choice.clone();
-    parts.for_each(|part| part.take_from(&mut less));
-    less
+/// Returns the configuration without these parts.
+fn without<'a>(config: &SystemConfig, parts: impl Iterator<Item = &'a ConfigPart>) -> SystemConfig {
+    let mut reduced = config.clone();
+    parts.for_each(|part| part.remove_from(&mut reduced));
+    reduced
 }

@@ -1,30 +1,30 @@
-//! A film is a recording of one run. It shows the state of every node at any moment, and finds the moment at which a
-//! value was last written.
+//! Records one run, so that the state of every node can be queried at any moment, along with the
+//! moment at which a value was last written.
 //!
-//! The recorder looks at the cluster after every step and every act, and stores only what has changed. The trace is
-//! added at the end of the run. So a film needs about as much memory as the trace, and not a copy of every log at every
-//! moment.
+//! The recorder inspects the cluster after every step and action, and stores only the changes. The
+//! trace is added at the end of the run. A recording thus needs about as much memory as the trace,
+//! rather than a copy of every log at every moment.
 //!
-//! | what | file |
+//! | subject | module |
 //! |---|---|
-//! | one node: its state and its logs over time | [`reel`] |
-//! | the trace, indexed by step, and the path of each message | [`tape`] |
-//! | the spectator that records the run | `recorder` |
+//! | one node: its state and its logs over time | [`history`] |
+//! | the trace, indexed by step, and the path of each message | [`trace`] |
+//! | the observer that records the run | `recorder` |
 //! | the details for which a failing run is recorded again | `second_pass` |
 
+pub mod indexed_trace;
+pub mod node_history;
 pub(crate) mod node_log;
 mod recorder;
-pub mod reel;
 mod second_pass;
-pub mod tape;
 
 pub use crate::recording::node_log::run_with_log;
 
 pub(crate) use crate::recording::recorder::ConditionHistory;
 
-use crate::recording::recorder::{Camera, Detail, Recorder};
-use crate::recording::reel::{Frame, Plight, Reel, Timers};
-use crate::recording::tape::Tape;
+use crate::recording::indexed_trace::IndexedTrace;
+use crate::recording::node_history::{NodeFaults, NodeHistory, NodeState, Timers};
+use crate::recording::recorder::{Detail, Recorder, RecordingObserver};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -33,7 +33,7 @@ use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::plan::{CrashLeaves, Plan};
+use whitewater_scenario::plan::{CrashMode, Plan};
 use whitewater_sim::contents::Content;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::replica::Unsupported;
@@ -42,37 +42,40 @@ use whitewater_sim::scene::Leases;
 use whitewater_sim::trace::{Keep, NodeLog, Record};
 use whitewater_sim::verdict::Verdict;
 
-/// A moment of a film, counted from 0: the end of a step, or an act on the cluster.
+#[doc(hidden)]
+pub use crate::compat::recording::*;
+
+/// The zero-based index of a point in a recording: the end of a step, or an action on the cluster.
 pub type Moment = usize;
 
-/// The facts about a moment that belong to no node.
+/// The cluster-wide data of a moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Instant {
+pub struct MomentInfo {
     /// Virtual time in nanoseconds.
     pub time: Nanos,
-    /// The step that ended at this moment, and its node. `None` if the moment is an act on the cluster.
+    /// The step that ended at this moment, and its node. `None` if the moment is an action.
     pub ended: Option<(u32, NodeId)>,
-    /// The number of records in the trace up to this moment.
+    /// The trace length: the number of records up to this moment.
     pub noted: usize,
 }
 
 /// A recording of one run.
 #[derive(Clone, Debug)]
-pub struct Film {
-    moments: Vec<Instant>,
+pub struct Recording {
+    moments: Vec<MomentInfo>,
     /// Every step that ended, with its node and its moment, in order.
-    ended: Vec<(u32, NodeId, Moment)>,
-    reels: Vec<Reel>,
-    tape: Tape,
+    step_ends: Vec<(u32, NodeId, Moment)>,
+    histories: Vec<NodeHistory>,
+    trace: IndexedTrace,
     /// The bytes attached to each durable snapshot, by node and last index.
     snapshots: BTreeMap<(NodeId, Index), Vec<u8>>,
-    /// For each node, its timers, each with the first moment for which they are valid.
+    /// For each node, the changes to its timers, with the moment of each change.
     timers: Vec<Vec<(Moment, Timers)>>,
     /// For each leader, its final matchIndex for each peer and the moment at which it was set.
-    matches: Vec<BTreeMap<NodeId, (Moment, Index)>>,
-    /// The shortest election timeout.
-    patience: Nanos,
-    /// The longest election timeout.
+    match_indexes: Vec<BTreeMap<NodeId, (Moment, Index)>>,
+    /// The minimum election timeout.
+    election_timeout_min: Nanos,
+    /// The maximum election timeout.
     pub(crate) election_timeout_max: Nanos,
     /// Whether writes survive a crash without an fsync.
     pub(crate) keeps_writes: bool,
@@ -82,115 +85,129 @@ pub struct Film {
     pub(crate) recovers_wiped: u64,
     /// The quorum sizes that the system declares.
     pub(crate) quorum_sizes: QuorumSizes,
-    /// For each node.
-    plights: Vec<Plight>,
+    /// For each node, the faults still active at the end of the run.
+    final_faults: Vec<NodeFaults>,
     findings: Findings,
-    mistakes: Vec<At>,
+    bug_steps: Vec<At>,
     leases: Leases,
     contents: Vec<Content>,
     log: NodeLog,
-    /// For each node, the number of events in its inbox, each with the first moment at which it is valid.
+    /// For each node, the changes to its inbox length, with the moment of each change.
     queue_lengths: Vec<Vec<(Moment, usize)>>,
-    /// For each node, what its clock showed in each step that it began as leader.
+    /// For each node, its clock reading in each step that it began as leader.
     leader_clocks: Vec<Vec<(u32, Nanos)>>,
     /// The conditions of unmet expectations.
     conditions: Vec<ConditionHistory>,
 }
 
-/// Runs a plan and records a film of it. A failing plan is run twice if its explanation needs more detail.
+/// Runs and records a plan. A failing plan is run twice if its explanation needs more detail.
 ///
 /// # Errors
 ///
 /// Returns an error if the system cannot run the plan.
-pub fn film(
+pub fn record(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-) -> Result<(Verdict, Film), Unsupported> {
-    shoot(runner, plan, settings, u32::MAX, Detail::default())
+) -> Result<(Verdict, Recording), Unsupported> {
+    record_with_detail(runner, plan, settings, u32::MAX, Detail::default())
 }
 
-/// Like [`film()`], but ends the run after step `last` at the latest. With `Settings::goes_on` the film also shows what
-/// happens after a violation, which otherwise ends the run. With the checks off it does not show the entries that a
-/// snapshot has replaced.
+/// Like [`record()`], but ends the run after the given step at the latest. With `Settings::goes_on`,
+/// the recording continues past a violation, which otherwise ends the run. With the checks off, it
+/// does not contain the entries that a snapshot has replaced.
 ///
 /// # Errors
 ///
 /// Returns an error if the system cannot run the plan.
-pub fn film_until(
+pub fn record_until(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    last: u32,
-) -> Result<(Verdict, Film), Unsupported> {
-    shoot(runner, plan, settings, last, Detail { log: true, ..Detail::default() })
+    last_step: u32,
+) -> Result<(Verdict, Recording), Unsupported> {
+    record_with_detail(runner, plan, settings, last_step, Detail { log: true, ..Detail::default() })
 }
 
-/// Like [`film()`], but also keeps what the records of the trace are about in full; see [`Film::content`].
+/// Like [`record()`], but also keeps the full contents of the trace records; see [`Recording::content`].
 ///
 /// # Errors
 ///
 /// Returns an error if the system cannot run the plan.
-pub fn film_in_full(
+pub fn record_with_contents(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-) -> Result<(Verdict, Film), Unsupported> {
-    shoot(runner, plan, settings, u32::MAX, Detail { log: true, contents: true, ..Detail::default() })
+) -> Result<(Verdict, Recording), Unsupported> {
+    record_with_detail(
+        runner,
+        plan,
+        settings,
+        u32::MAX,
+        Detail { log: true, contents: true, ..Detail::default() },
+    )
 }
 
-fn shoot(
+fn record_with_detail(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    last: u32,
+    last_step: u32,
     detail: Detail,
-) -> Result<(Verdict, Film), Unsupported> {
-    let (verdict, film) = record_once(runner, plan.clone(), settings, last, detail.clone())?;
-    let needed = second_pass::needed(&detail, &plan, &verdict, &film);
+) -> Result<(Verdict, Recording), Unsupported> {
+    let (verdict, recording) = record_once(runner, plan.clone(), settings, last_step, detail.clone())?;
+    let needed = second_pass::needed_detail(&detail, &plan, &verdict, &recording);
     if needed == detail {
-        return Ok((verdict, film));
+        return Ok((verdict, recording));
     }
-    drop((verdict, film));
-    record_once(runner, plan, settings, last, needed)
+    drop((verdict, recording));
+    record_once(runner, plan, settings, last_step, needed)
 }
 
 fn record_once(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    last: u32,
+    last_step: u32,
     detail: Detail,
-) -> Result<(Verdict, Film), Unsupported> {
-    let patience = plan.timing.election_timeout_min;
+) -> Result<(Verdict, Recording), Unsupported> {
+    let election_timeout_min = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
-    let keeps_writes = plan.disk.crash_leaves == CrashLeaves::All;
-    let keeps_write_order = plan.disk.crash_leaves != CrashLeaves::Any;
-    let has_option =
-        |node: &NodeId| plan.system.of_node(*node).options.get("recover_wiped").is_some_and(|on| *on != 0);
+    let keeps_writes = plan.disk.crash_leaves == CrashMode::All;
+    let keeps_write_order = plan.disk.crash_leaves != CrashMode::Any;
+    let has_option = |node: &NodeId| {
+        plan.system.for_node(*node).options.get("recover_wiped").is_some_and(|value| *value != 0)
+    };
     let recovers_wiped = (0..plan.nodes).map(NodeId).filter(has_option).fold(0, |set, node| set | node.bit());
     let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail)));
-    let camera = Camera { recorder: Rc::clone(&recorder), last, detail };
+    let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail };
     let settings = Settings { keep: Keep::All, ..*settings };
-    let verdict = runner.watched(plan, &settings, Box::new(camera))?;
-    let film = recorder.take().developed(verdict.trace.clone());
+    let verdict = runner.watched(plan, &settings, Box::new(observer))?;
+    let recording = recorder.take().into_recording(verdict.trace.clone());
     Ok((
         verdict,
-        Film { patience, election_timeout_max, keeps_writes, keeps_write_order, recovers_wiped, ..film },
+        Recording {
+            election_timeout_min,
+            election_timeout_max,
+            keeps_writes,
+            keeps_write_order,
+            recovers_wiped,
+            ..recording
+        },
     ))
 }
 
-impl Film {
-    /// The moments, in order. Empty if the runner shows no scenes.
+impl Recording {
+    /// The moments, in order. Empty if the runner does not expose cluster states.
     #[must_use]
-    pub fn moments(&self) -> &[Instant] {
+    pub fn moments(&self) -> &[MomentInfo] {
         &self.moments
     }
 
     /// The number of nodes.
     #[must_use]
     pub fn nodes(&self) -> u8 {
-        self.reels.len() as u8
+        self.histories.len() as u8
     }
 
     pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
@@ -199,27 +216,27 @@ impl Film {
 
     /// The recorded states and logs of a node.
     #[must_use]
-    pub fn reel(&self, node: NodeId) -> &Reel {
-        &self.reels[node.slot()]
+    pub fn history(&self, node: NodeId) -> &NodeHistory {
+        &self.histories[node.slot()]
     }
 
     /// The trace, indexed by step.
     #[must_use]
-    pub fn tape(&self) -> &Tape {
-        &self.tape
+    pub fn trace(&self) -> &IndexedTrace {
+        &self.trace
     }
 
-    /// The facts of the first finding of a property, as values.
+    /// The structured evidence for the first violation of a property.
     #[must_use]
     pub fn evidence(&self, property: Property) -> &[Evidence] {
         self.findings.evidence(property)
     }
 
-    /// The steps at which a planted bug made a difference, if the system reports them. They are there to check
-    /// explanations. An explanation must not use them.
+    /// The steps at which a planted bug changed the behaviour, if the system reports them. They are
+    /// only for validating explanations, which must not use them.
     #[must_use]
-    pub fn mistakes(&self) -> &[At] {
-        &self.mistakes
+    pub fn bug_steps(&self) -> &[At] {
+        &self.bug_steps
     }
 
     /// Whether leaders may answer reads during a lease.
@@ -228,15 +245,15 @@ impl Film {
         self.leases
     }
 
-    /// What the record at this position of the trace is about in full. `None` if there is nothing more to say.
-    /// Only [`film_in_full`] always records this.
+    /// The full contents of the record at this trace position. `None` if it has none. Only
+    /// [`record_with_contents`] always records them.
     #[must_use]
-    pub fn content(&self, place: usize) -> Option<&Content> {
-        let row = self.contents.binary_search_by_key(&place, |content| content.record).ok()?;
-        self.contents.get(row)
+    pub fn content(&self, pos: usize) -> Option<&Content> {
+        let i = self.contents.binary_search_by_key(&pos, |content| content.record).ok()?;
+        self.contents.get(i)
     }
 
-    /// The lines that the nodes logged. Only [`film_until`] and [`film_in_full`] always record them.
+    /// The lines that the nodes logged. Only [`record_until`] and [`record_with_contents`] always record them.
     #[must_use]
     pub fn log(&self) -> &NodeLog {
         &self.log
@@ -249,16 +266,16 @@ impl Film {
 
     /// When a leader last changed its matchIndex for a peer, and the new value. `None` if it reports none.
     pub(crate) fn last_match(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
-        self.matches[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
+        self.match_indexes[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
     }
 
-    /// What a node's clock showed in one of its steps. `None` unless it began that step as leader.
+    /// A node's clock reading in one of its steps. `None` unless it began that step as leader.
     pub(crate) fn leader_clock(&self, node: NodeId, step: u32) -> Option<Nanos> {
         let clock = &self.leader_clocks[node.slot()];
-        clock.binary_search_by_key(&step, |(step, _)| *step).ok().map(|row| clock[row].1)
+        clock.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| clock[i].1)
     }
 
-    /// The changes in the number of events that wait for a node, up to a moment.
+    /// The changes to a node's inbox length, up to a moment.
     pub(crate) fn queue_lengths(&self, node: NodeId, until: Moment) -> &[(Moment, usize)] {
         let lengths = &self.queue_lengths[node.slot()];
         &lengths[..lengths.partition_point(|(moment, _)| *moment <= until)]
@@ -267,7 +284,9 @@ impl Film {
     /// The history of the condition of the unmet expectation with this key.
     pub(crate) fn condition(&self, key: &str) -> Option<&ConditionHistory> {
         let ExpectationKind::Condition(quantifier, text) = ExpectationKind::of(key) else { return None };
-        self.conditions.iter().find(|it| it.quantifier == quantifier && it.condition.to_string() == text)
+        self.conditions
+            .iter()
+            .find(|history| history.quantifier == quantifier && history.condition.to_string() == text)
     }
 
     /// The timers of a node at a moment.
@@ -275,32 +294,32 @@ impl Film {
     pub fn timers(&self, node: NodeId, moment: Moment) -> Timers {
         let timers = &self.timers[node.slot()];
         let until = timers.partition_point(|(from, _)| *from <= moment);
-        until.checked_sub(1).map_or_else(Timers::default, |row| timers[row].1)
+        until.checked_sub(1).map_or_else(Timers::default, |i| timers[i].1)
     }
 
-    /// The shortest election timeout that a node may draw.
+    /// The minimum election timeout.
     #[must_use]
-    pub fn patience(&self) -> Nanos {
-        self.patience
+    pub fn election_timeout_min(&self) -> Nanos {
+        self.election_timeout_min
     }
 
-    /// What keeps a node from working at the end of the run. `None` if the runner did not show the end.
+    /// The faults that affect a node at the end of the run. `None` if the final state was not observed.
     #[must_use]
-    pub fn plight(&self, node: NodeId) -> Option<Plight> {
-        self.plights.get(node.slot()).copied()
+    pub fn final_faults(&self, node: NodeId) -> Option<NodeFaults> {
+        self.final_faults.get(node.slot()).copied()
     }
 
     /// The state of a node at a moment.
     #[must_use]
-    pub fn frame(&self, node: NodeId, moment: Moment) -> Frame {
-        self.reel(node).frame(moment)
+    pub fn state(&self, node: NodeId, moment: Moment) -> NodeState {
+        self.history(node).state(moment)
     }
 
     /// The entry at an index of a node's log in memory, at a moment. `None` if there is no such entry or the node is
     /// down.
     #[must_use]
     pub fn entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
-        self.reel(node).memory.entry(index, moment)
+        self.history(node).memory.entry(index, moment)
     }
 
     /// The term of the entry at an index of a node's log in memory, at a moment. `None` if there is no such entry.
@@ -311,62 +330,64 @@ impl Film {
 
     /// The entry at an index of a node's durable log, at a moment. `None` if there is no such entry.
     #[must_use]
-    pub fn stored(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
-        self.reel(node).disk.entry(index, moment)
+    pub fn stored_entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
+        self.history(node).disk.entry(index, moment)
     }
 
     /// The index and the term of the last entry in a node's log in memory. Zeros if the log is empty.
     #[must_use]
-    pub fn last(&self, node: NodeId, moment: Moment) -> (Index, Term) {
-        let index = self.frame(node, moment).last_index;
+    pub fn last_log_id(&self, node: NodeId, moment: Moment) -> (Index, Term) {
+        let index = self.state(node, moment).last_index;
         (index, self.entry(node, index, moment).map_or(0, |entry| entry.term))
     }
 
     /// The moment at which a step of a node ended. If the step never ended, the first moment at which it could have
     /// ended.
     #[must_use]
-    pub fn end_of(&self, step: u32, node: NodeId) -> Moment {
-        let row = self.ended.partition_point(|(of, by, _)| (*of, *by) < (step, node));
-        let found = self.ended.get(row).filter(|(of, by, _)| (*of, *by) == (step, node));
+    pub fn step_end(&self, step: u32, node: NodeId) -> Moment {
+        let i =
+            self.step_ends.partition_point(|(end_step, end_node, _)| (*end_step, *end_node) < (step, node));
+        let found =
+            self.step_ends.get(i).filter(|(end_step, end_node, _)| (*end_step, *end_node) == (step, node));
         found.map(|(.., moment)| *moment).unwrap_or_else(|| {
-            let place = self.tape.of_step(step).map(|(place, _)| place).next();
-            place.map_or(0, |place| self.after(place))
+            let pos = self.trace.step_records(step).map(|(pos, _)| pos).next();
+            pos.map_or(0, |pos| self.moment_after(pos))
         })
     }
 
     /// The first moment whose trace includes the record at this position, or else the last moment.
     #[must_use]
-    pub fn after(&self, place: usize) -> Moment {
-        let moment = self.moments.partition_point(|instant| instant.noted <= place);
+    pub fn moment_after(&self, pos: usize) -> Moment {
+        let moment = self.moments.partition_point(|info| info.noted <= pos);
         moment.min(self.moments.len().saturating_sub(1))
     }
 
     /// The last moment before the record at this position of the trace, or else the first moment.
     #[must_use]
-    pub fn before(&self, place: usize) -> Moment {
-        self.moments.partition_point(|instant| instant.noted <= place).saturating_sub(1)
+    pub fn moment_before(&self, pos: usize) -> Moment {
+        self.moments.partition_point(|info| info.noted <= pos).saturating_sub(1)
     }
 
     /// The number of records in the trace up to a moment.
     #[must_use]
-    pub fn noted(&self, moment: Moment) -> usize {
-        self.moments.get(moment).map_or(0, |instant| instant.noted)
+    pub fn trace_len(&self, moment: Moment) -> usize {
+        self.moments.get(moment).map_or(0, |info| info.noted)
     }
 
     /// The event that began the step that ended at this moment, with its position in the trace. `None` if no step of
     /// this node ended there.
     #[must_use]
-    pub fn event(&self, node: NodeId, moment: Moment) -> Option<(usize, &Record)> {
-        let (step, of) = self.moments.get(moment)?.ended?;
-        (of == node).then(|| self.tape.event(step)).flatten()
+    pub fn step_event(&self, node: NodeId, moment: Moment) -> Option<(usize, &Record)> {
+        let (step, step_node) = self.moments.get(moment)?.ended?;
+        (step_node == node).then(|| self.trace.step_start(step)).flatten()
     }
 
     /// The time and step of a moment, as seen from this node.
     #[must_use]
-    pub fn at(&self, node: NodeId, moment: Moment) -> At {
-        let Some(instant) = self.moments.get(moment) else { return At { node, ..At::default() } };
-        let own = instant.ended.filter(|(_, of)| *of == node).map(|(step, _)| step);
-        let last = || self.tape.last_step(node, instant.noted);
-        At { time: instant.time, step: own.unwrap_or_else(last), node }
+    pub fn location(&self, node: NodeId, moment: Moment) -> At {
+        let Some(info) = self.moments.get(moment) else { return At { node, ..At::default() } };
+        let own_step = info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
+        let last_step = || self.trace.last_step(node, info.noted);
+        At { time: info.time, step: own_step.unwrap_or_else(last_step), node }
     }
 }

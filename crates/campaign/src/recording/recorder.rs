@@ -1,13 +1,14 @@
-//! The spectator that records a film.
+//! The observer that records a run.
 //!
-//! It compares each node with the state before and stores the difference. From a log it reads only the part that the
-//! replica reports as changed. It reads a disk only if the length or the last entry of its log, its snapshot or its
-//! number of open writes has changed, if the node has just changed its log, or if the node has gone down. The last two
-//! may leave all other signs as they were. Where a snapshot has replaced entries, the film keeps the entries.
+//! It compares each node with its previous state and stores the difference. It reads only the part
+//! of a log that the node reports as changed. It reads a disk only if its log length, last entry,
+//! snapshot or number of unsynced writes has changed, or if the node has just changed its log or
+//! gone down, which may leave all of those unchanged. Entries that a snapshot replaces stay in the
+//! recording.
 
-use crate::recording::reel::{Change, Frame, Log, Plight, Reel, Timers};
-use crate::recording::tape::Tape;
-use crate::recording::{Film, Instant, Moment};
+use crate::recording::indexed_trace::IndexedTrace;
+use crate::recording::node_history::{LogChange, LogHistory, NodeFaults, NodeHistory, NodeState, Timers};
+use crate::recording::{Moment, MomentInfo, Recording};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -19,14 +20,14 @@ use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
 use whitewater_sim::contents::Content;
-use whitewater_sim::scene::{Leases, Scene, Spectator, Stored};
+use whitewater_sim::scene::{ClusterState, DiskContents, Leases, RunObserver};
 use whitewater_sim::trace::{NodeLog, Record};
 
-/// Watches a run, up to the step `last`.
+/// Feeds cluster states to the recorder, and stops the run after a given step.
 #[derive(Debug)]
-pub(super) struct Camera {
+pub(super) struct RecordingObserver {
     pub(super) recorder: Rc<RefCell<Recorder>>,
-    pub(super) last: u32,
+    pub(super) last_step: u32,
     pub(super) detail: Detail,
 }
 
@@ -49,10 +50,10 @@ pub(crate) struct ConditionHistory {
     pub(crate) changes: Vec<(Moment, bool)>,
 }
 
-impl Spectator for Camera {
-    fn sees(&mut self, scene: &dyn Scene) -> ControlFlow<()> {
-        self.recorder.borrow_mut().take(scene);
-        if scene.step() < self.last { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+impl RunObserver for RecordingObserver {
+    fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()> {
+        self.recorder.borrow_mut().record_moment(cluster);
+        if cluster.step() < self.last_step { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     }
 
     fn wants_contents(&self) -> bool {
@@ -63,40 +64,40 @@ impl Spectator for Camera {
         self.detail.log
     }
 
-    fn ends(&mut self, scene: &dyn Scene) {
+    fn ends(&mut self, cluster: &dyn ClusterState) {
         let mut recorder = self.recorder.borrow_mut();
-        recorder.findings = scene.findings().cloned().unwrap_or_default();
-        recorder.mistakes = scene.mistakes().to_vec();
-        recorder.quorum_sizes = scene.quorum_sizes();
-        recorder.leases = scene.leases();
-        recorder.contents = scene.contents().to_vec();
-        recorder.log = scene.log().cloned().unwrap_or_default();
-        recorder.plights = nodes(scene).map(|node| plight(scene, node)).collect();
+        recorder.findings = cluster.findings().cloned().unwrap_or_default();
+        recorder.bug_steps = cluster.mistakes().to_vec();
+        recorder.quorum_sizes = cluster.quorum_sizes();
+        recorder.leases = cluster.leases();
+        recorder.contents = cluster.contents().to_vec();
+        recorder.log = cluster.log().cloned().unwrap_or_default();
+        recorder.final_faults = node_ids(cluster).map(|node| node_faults(cluster, node)).collect();
     }
 }
 
-fn nodes(scene: &dyn Scene) -> impl Iterator<Item = NodeId> + use<> {
-    (0..scene.nodes()).map(NodeId)
+fn node_ids(cluster: &dyn ClusterState) -> impl Iterator<Item = NodeId> + use<> {
+    (0..cluster.nodes()).map(NodeId)
 }
 
-fn plight(scene: &dyn Scene, node: NodeId) -> Plight {
-    let unheard = nodes(scene).filter(|other| *other != node && !scene.reaches(*other, node));
-    Plight {
-        unheard: unheard.fold(0, |set, other| set | other.bit()),
-        paused: scene.server(node).paused,
-        disk: scene.stored(node).state,
+fn node_faults(cluster: &dyn ClusterState, node: NodeId) -> NodeFaults {
+    let blocked = node_ids(cluster).filter(|other| *other != node && !cluster.reaches(*other, node));
+    NodeFaults {
+        unheard: blocked.fold(0, |set, other| set | other.bit()),
+        paused: cluster.server(node).paused,
+        disk: cluster.stored(node).state,
     }
 }
 
-/// The film so far.
+/// A recording in progress.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
-    moments: Vec<Instant>,
-    nodes: Vec<Seen>,
+    moments: Vec<MomentInfo>,
+    nodes: Vec<NodeRecorder>,
     snapshots: BTreeMap<(NodeId, Index), Vec<u8>>,
-    plights: Vec<Plight>,
+    final_faults: Vec<NodeFaults>,
     findings: Findings,
-    mistakes: Vec<At>,
+    bug_steps: Vec<At>,
     leases: Leases,
     quorum_sizes: QuorumSizes,
     contents: Vec<Content>,
@@ -104,18 +105,18 @@ pub(super) struct Recorder {
     conditions: Vec<ConditionHistory>,
 }
 
-/// One node: its reel, and its state when it was last seen.
+/// Records one node: its history so far, and its last observed state for computing differences.
 #[derive(Debug, Default)]
-struct Seen {
-    reel: Reel,
+struct NodeRecorder {
+    history: NodeHistory,
     timers: Vec<(Moment, Timers)>,
     queue_lengths: Vec<(Moment, usize)>,
     leader_clock: Vec<(u32, Nanos)>,
-    matches: BTreeMap<NodeId, (Moment, Index)>,
-    frame: Frame,
+    match_indexes: BTreeMap<NodeId, (Moment, Index)>,
+    state: NodeState,
     step: u32,
-    /// Whether that step had ended.
-    over: bool,
+    /// Whether the last observed step had ended.
+    step_ended: bool,
     memory: Vec<Entry>,
     disk: Vec<Entry>,
     covered_on_disk: Index,
@@ -124,68 +125,71 @@ struct Seen {
 
 impl Recorder {
     pub(super) fn new(nodes: u8, detail: &Detail) -> Self {
-        let nodes = (0..nodes).map(|_| Seen::default()).collect();
-        let history =
+        let nodes = (0..nodes).map(|_| NodeRecorder::default()).collect();
+        let new_history =
             |(quantifier, condition)| ConditionHistory { quantifier, condition, changes: Vec::new() };
         Self {
             nodes,
-            conditions: detail.conditions.iter().cloned().map(history).collect(),
+            conditions: detail.conditions.iter().cloned().map(new_history).collect(),
             ..Self::default()
         }
     }
 
-    /// Records a scene.
-    pub(super) fn take(&mut self, scene: &dyn Scene) {
+    /// Records the cluster state as a new moment.
+    pub(super) fn record_moment(&mut self, cluster: &dyn ClusterState) {
         let moment = self.moments.len();
         let mut ended = None;
-        for (node, seen) in (0..).map(NodeId).zip(&mut self.nodes) {
-            let covered = seen.covered_on_disk;
-            if let Some(step) = seen.take(scene, node, moment) {
+        for (node, tracker) in (0..).map(NodeId).zip(&mut self.nodes) {
+            let covered = tracker.covered_on_disk;
+            if let Some(step) = tracker.record_node(cluster, node, moment) {
                 ended = Some((step, node));
             }
-            if seen.covered_on_disk != covered {
-                self.snapshots.insert((node, seen.covered_on_disk), scene.snapshot_metadata(node).to_vec());
+            if tracker.covered_on_disk != covered {
+                self.snapshots
+                    .insert((node, tracker.covered_on_disk), cluster.snapshot_metadata(node).to_vec());
             }
         }
         for history in &mut self.conditions {
-            let holds = scene.satisfies(&history.condition);
-            if holds != history.changes.last().is_some_and(|(_, held)| *held) {
+            let holds = cluster.satisfies(&history.condition);
+            if holds != history.changes.last().is_some_and(|(_, was_true)| *was_true) {
                 history.changes.push((moment, holds));
             }
         }
-        self.moments.push(Instant { time: scene.time(), ended, noted: scene.noted() });
+        self.moments.push(MomentInfo { time: cluster.time(), ended, noted: cluster.noted() });
     }
 
-    /// Returns the film, with the trace of its run.
-    pub(super) fn developed(self, records: Vec<Record>) -> Film {
+    /// Completes the recording with the trace of its run.
+    pub(super) fn into_recording(self, records: Vec<Record>) -> Recording {
         let (moments, mut nodes) = (self.moments, self.nodes);
-        let queue_lengths = nodes.iter_mut().map(|seen| std::mem::take(&mut seen.queue_lengths)).collect();
-        let leader_clocks = nodes.iter_mut().map(|seen| std::mem::take(&mut seen.leader_clock)).collect();
-        let matches = nodes.iter().map(|seen| seen.matches.clone()).collect();
-        let (reels, timers) = nodes.into_iter().map(|seen| (seen.reel, seen.timers)).unzip();
-        let tape = Tape::new(records);
-        let ends = (0..).zip(&moments).filter_map(|(moment, instant)| {
-            let (step, node) = instant.ended?;
+        let queue_lengths =
+            nodes.iter_mut().map(|tracker| std::mem::take(&mut tracker.queue_lengths)).collect();
+        let leader_clocks =
+            nodes.iter_mut().map(|tracker| std::mem::take(&mut tracker.leader_clock)).collect();
+        let match_indexes = nodes.iter().map(|tracker| tracker.match_indexes.clone()).collect();
+        let (histories, timers) = nodes.into_iter().map(|tracker| (tracker.history, tracker.timers)).unzip();
+        let trace = IndexedTrace::new(records);
+        let ends = (0..).zip(&moments).filter_map(|(moment, info)| {
+            let (step, node) = info.ended?;
             Some((step, node, moment))
         });
         let mut ended: Vec<_> = ends.collect();
         ended.sort_unstable();
-        Film {
+        Recording {
             moments,
-            ended,
-            reels,
-            tape,
+            step_ends: ended,
+            histories,
+            trace,
             timers,
             snapshots: self.snapshots,
-            matches,
-            patience: 0,
+            match_indexes,
+            election_timeout_min: 0,
             election_timeout_max: 0,
             keeps_writes: false,
             keeps_write_order: true,
             recovers_wiped: 0,
-            plights: self.plights,
+            final_faults: self.final_faults,
             findings: self.findings,
-            mistakes: self.mistakes,
+            bug_steps: self.bug_steps,
             leases: self.leases,
             quorum_sizes: self.quorum_sizes,
             contents: self.contents,
@@ -197,124 +201,139 @@ impl Recorder {
     }
 }
 
-impl Seen {
-    /// Records one node. Returns the step of the node that ended since the last scene, if there is one.
-    fn take(&mut self, scene: &dyn Scene, node: NodeId, moment: Moment) -> Option<u32> {
-        let (server, stored) = (scene.server(node), scene.stored(node));
-        let anew = server.life != self.frame.life;
-        let ends = self.frame.up && (anew || !server.up);
-        let over = !server.blocked && server.up;
-        let ended = over && (server.step != self.step || !self.over);
-        if server.step != self.step && self.frame.role == Role::Leader {
+impl NodeRecorder {
+    /// Records one node. Returns the node's step that ended since the previous moment, if any.
+    fn record_node(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) -> Option<u32> {
+        let (server, stored) = (cluster.server(node), cluster.stored(node));
+        let restarted = server.life != self.state.life;
+        let went_down = self.state.up && (restarted || !server.up);
+        let step_ended = !server.blocked && server.up;
+        let ended = step_ended && (server.step != self.step || !self.step_ended);
+        if server.step != self.step && self.state.role == Role::Leader {
             self.leader_clock.push((server.step, server.clock));
         }
-        (self.step, self.over) = (server.step, over);
+        (self.step, self.step_ended) = (server.step, step_ended);
         let timers = Timers { election: server.election, interval: server.interval };
-        if self.timers.last().is_none_or(|(_, last)| *last != timers) {
+        if self.timers.last().is_none_or(|(_, previous)| *previous != timers) {
             self.timers.push((moment, timers));
         }
         if self.queue_lengths.last().map_or(0, |(_, length)| *length) != server.inbox {
             self.queue_lengths.push((moment, server.inbox));
         }
-        let look = scene.look(node);
+        let observed = cluster.look(node);
         let covered = match (server.up, ended) {
-            (true, true) => scene.covered(node),
-            (true, false) => self.frame.covered,
+            (true, true) => cluster.covered(node),
+            (true, false) => self.state.covered,
             (false, _) => stored.covered,
         };
-        let frame = Frame {
+        let state = NodeState {
             up: server.up,
             life: server.life,
-            role: look.role,
-            term: look.term,
-            commit_index: look.commit_index,
-            last_applied: look.last_applied,
-            last_index: look.last_index,
+            role: observed.role,
+            term: observed.term,
+            commit_index: observed.commit_index,
+            last_applied: observed.last_applied,
+            last_index: observed.last_index,
             covered,
             stored_term: stored.hard_state.term,
             stored_vote: stored.hard_state.vote,
-            members: scene.membership(node),
+            members: cluster.membership(node),
         };
-        if frame != self.frame {
-            self.reel.frames.push((moment, frame));
+        if state != self.state {
+            self.history.frames.push((moment, state));
         }
-        let before = std::mem::replace(&mut self.frame, frame);
+        let before = std::mem::replace(&mut self.state, state);
         if ended {
-            self.read_memory(scene, node, &look, &before, moment);
-            self.read_matches(scene, node, moment);
+            self.read_memory(cluster, node, &observed, &before, moment);
+            self.read_matches(cluster, node, moment);
         } else if !server.up && !self.memory.is_empty() {
             self.memory.clear();
-            self.reel.memory.changes.push(Change { moment, from: 1, entries: Vec::new() });
+            self.history.memory.changes.push(LogChange { moment, from: 1, entries: Vec::new() });
         }
-        self.read_disk(scene, node, ends || ended && look.changed_from.is_some(), moment);
+        self.read_disk(cluster, node, went_down || ended && observed.changed_from.is_some(), moment);
         ended.then_some(server.step)
     }
 
-    fn read_matches(&mut self, scene: &dyn Scene, node: NodeId, moment: Moment) {
-        if self.frame.role != Role::Leader {
-            return self.matches.clear();
+    fn read_matches(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) {
+        if self.state.role != Role::Leader {
+            return self.match_indexes.clear();
         }
-        for peer in nodes(scene).filter(|peer| *peer != node) {
-            let index = scene.progress(node, peer).map_or(0, |progress| progress.match_index);
-            let known = self.matches.entry(peer).or_default();
-            if known.1 != index {
-                *known = (moment, index);
+        for peer in node_ids(cluster).filter(|peer| *peer != node) {
+            let index = cluster.progress(node, peer).map_or(0, |progress| progress.match_index);
+            let last_match = self.match_indexes.entry(peer).or_default();
+            if last_match.1 != index {
+                *last_match = (moment, index);
             }
         }
     }
 
     fn read_memory(
         &mut self,
-        scene: &dyn Scene,
+        cluster: &dyn ClusterState,
         node: NodeId,
-        look: &Observation,
-        before: &Frame,
+        observed: &Observation,
+        before: &NodeState,
         moment: Moment,
     ) {
-        let (had, has) = (self.memory.len() as u64, look.last_index);
-        let said = look.changed_from.unwrap_or(u64::MAX).max(1);
-        let (anew, anew_covered) = (self.frame.life != before.life, self.frame.covered != before.covered);
-        if !anew && !anew_covered && said == u64::MAX && had == has {
+        let (old_len, new_len) = (self.memory.len() as u64, observed.last_index);
+        let changed_from = observed.changed_from.unwrap_or(u64::MAX).max(1);
+        let (restarted, snapshot_changed) =
+            (self.state.life != before.life, self.state.covered != before.covered);
+        if !restarted && !snapshot_changed && changed_from == u64::MAX && old_len == new_len {
             return;
         }
-        let from = if anew { 1 } else { said.min(had.min(has) + 1) };
-        let from =
-            if anew_covered { same(&self.memory, from, |index| scene.entry(node, index)) } else { from };
-        let read: Vec<Entry> = (from..=has).map_while(|index| scene.entry(node, index)).collect();
-        replace(&mut self.memory, from as usize - 1, &read, moment, &mut self.reel.memory);
+        let from = if restarted { 1 } else { changed_from.min(old_len.min(new_len) + 1) };
+        let from = if snapshot_changed {
+            first_differing_index(&self.memory, from, |index| cluster.entry(node, index))
+        } else {
+            from
+        };
+        let new_entries: Vec<Entry> =
+            (from..=new_len).map_while(|index| cluster.entry(node, index)).collect();
+        replace_suffix(&mut self.memory, from as usize - 1, &new_entries, moment, &mut self.history.memory);
     }
 
-    fn read_disk(&mut self, scene: &dyn Scene, node: NodeId, wrote: bool, moment: Moment) {
-        let Stored { covered, log, unsynced, .. } = scene.stored(node);
+    fn read_disk(&mut self, cluster: &dyn ClusterState, node: NodeId, wrote: bool, moment: Moment) {
+        let DiskContents { covered, log, unsynced, .. } = cluster.stored(node);
         let same_length = covered.saturating_add(log.len() as Index) == self.disk.len() as Index;
         let same_end = same_length && (log.is_empty() || log.last() == self.disk.last());
-        let anew_covered = std::mem::replace(&mut self.covered_on_disk, covered) != covered;
-        if same_end && !anew_covered && unsynced == self.unsynced && !wrote {
+        let snapshot_changed = std::mem::replace(&mut self.covered_on_disk, covered) != covered;
+        if same_end && !snapshot_changed && unsynced == self.unsynced && !wrote {
             return;
         }
         self.unsynced = unsynced;
-        let entry = |index| scene.stored_entry(node, index);
+        let entry = |index| cluster.stored_entry(node, index);
         let from = covered.min(self.disk.len() as Index) + 1;
-        let from = if anew_covered { same(&self.disk, from, entry) } else { from };
-        let read: Vec<Entry> = (from..=covered).map_while(entry).chain(log.iter().copied()).collect();
-        replace(&mut self.disk, from as usize - 1, &read, moment, &mut self.reel.disk);
+        let from = if snapshot_changed { first_differing_index(&self.disk, from, entry) } else { from };
+        let new_entries: Vec<Entry> = (from..=covered).map_while(entry).chain(log.iter().copied()).collect();
+        replace_suffix(&mut self.disk, from as usize - 1, &new_entries, moment, &mut self.history.disk);
     }
 }
 
 /// Goes back from index `from` while the entries of `log` differ from those of `entry`. Returns the first index that
 /// differs, or `from` if the entry before it is equal.
-fn same(log: &[Entry], from: Index, entry: impl Fn(Index) -> Option<Entry>) -> Index {
+fn first_differing_index(log: &[Entry], from: Index, entry: impl Fn(Index) -> Option<Entry>) -> Index {
     let differs = |index: &Index| entry(*index) != log.get(*index as usize - 1).copied();
     from - (1..from).rev().take_while(differs).count() as Index
 }
 
-/// Replaces everything after the first `kept` entries of a log by `read`, and stores the change if there is one.
-fn replace(log: &mut Vec<Entry>, kept: usize, read: &[Entry], moment: Moment, into: &mut Log) {
-    let same = log[kept..].iter().zip(read).take_while(|(old, new)| old == new).count();
-    if same == read.len() && log.len() == kept + same {
+/// Replaces the suffix of a log after its first `kept` entries, and records the change, if any.
+fn replace_suffix(
+    log: &mut Vec<Entry>,
+    kept: usize,
+    new_entries: &[Entry],
+    moment: Moment,
+    history: &mut LogHistory,
+) {
+    let unchanged = log[kept..].iter().zip(new_entries).take_while(|(old, new)| old == new).count();
+    if unchanged == new_entries.len() && log.len() == kept + unchanged {
         return;
     }
-    log.truncate(kept + same);
-    log.extend_from_slice(&read[same..]);
-    into.changes.push(Change { moment, from: (kept + same) as u64 + 1, entries: read[same..].to_vec() });
+    log.truncate(kept + unchanged);
+    log.extend_from_slice(&new_entries[unchanged..]);
+    history.changes.push(LogChange {
+        moment,
+        from: (kept + unchanged) as u64 + 1,
+        entries: new_entries[unchanged..].to_vec(),
+    });
 }

@@ -3,9 +3,9 @@
 //! Message contents, log lines and the values of conditions are too costly to record in every run, and few
 //! explanations need them. Runs are deterministic, so a second recording shows the same run.
 
-use crate::recording::Film;
+use crate::recording::Recording;
+use crate::recording::indexed_trace::receives;
 use crate::recording::recorder::Detail;
-use crate::recording::tape::receives;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
@@ -15,11 +15,16 @@ use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::Verdict;
 
 /// What the explanation of this run needs, in addition to `recorded`.
-pub(super) fn needed(recorded: &Detail, plan: &Plan, verdict: &Verdict, film: &Film) -> Detail {
+pub(super) fn needed_detail(
+    recorded: &Detail,
+    plan: &Plan,
+    verdict: &Verdict,
+    recording: &Recording,
+) -> Detail {
     let has_failure = verdict.failures().next().is_some();
     Detail {
-        log: recorded.log || has_failure && may_lose_named_values(film),
-        contents: recorded.contents || has_failure && has_altered_entry(film),
+        log: recorded.log || has_failure && may_lose_named_values(recording),
+        contents: recorded.contents || has_failure && has_altered_entry(recording),
         conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
     }
 }
@@ -41,20 +46,20 @@ fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Conditio
 }
 
 /// Returns true if a crash lost a write, and some write held only metadata. Its names are in the log lines.
-fn may_lose_named_values(film: &Film) -> bool {
-    let events = || film.tape().records().iter().map(|record| record.event());
+fn may_lose_named_values(recording: &Recording) -> bool {
+    let events = || recording.trace().records().iter().map(|record| record.event());
     events().any(|event| matches!(event, TraceEvent::Crashed { lost: 1.., .. }))
         && events().any(|event| matches!(event, TraceEvent::Wrote { term: 0, from: None, .. }))
 }
 
-/// Returns true if an AppendEntries put an entry into a log that no node had obtained in another way. Only the
-/// contents of the message show whether the sender or the receiver altered it.
-fn has_altered_entry(film: &Film) -> bool {
+/// Returns true if an AppendEntries delivered an entry that no node had created. Only the message
+/// contents can show whether the sender or the receiver altered it.
+fn has_altered_entry(recording: &Recording) -> bool {
     let key = |(index, entry): (Index, &Entry)| (index, entry.term, entry.command.map(Command::word));
     let (mut received, mut original) = (BTreeSet::new(), BTreeSet::new());
-    for node in film.node_ids() {
-        for change in &film.reel(node).memory.changes {
-            let event = film.event(node, change.moment);
+    for node in recording.node_ids() {
+        for change in &recording.history(node).memory.changes {
+            let event = recording.step_event(node, change.moment);
             let is_received = event.is_some_and(|(_, event)| receives(event, "AppendEntries"));
             // A restart or a snapshot only passes on entries that a log had before.
             let is_copy = event.is_some_and(|(_, event)| {

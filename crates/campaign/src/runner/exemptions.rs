@@ -10,8 +10,8 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
-/// The most new causes that are kept. A panic message can differ in every run.
-const MAX_NEW: usize = 256;
+/// The maximum number of new causes kept, because a panic message can differ in every run.
+const MAX_NEW_CAUSES: usize = 256;
 
 impl Batch<'_> {
     /// Creates a runner that applies the scenario's waivers and known failures.
@@ -36,7 +36,7 @@ impl Batch<'_> {
     /// The exemptions of the scenario and of the system.
     #[must_use]
     pub fn exemptions(&self) -> Exemptions {
-        self.scenario.exemptions().with(&self.system_waivers())
+        self.scenario.exemptions().union(&self.system_waivers())
     }
 }
 
@@ -73,13 +73,13 @@ pub struct CauseCounts {
     pub new: BTreeMap<Cause, Occurrences>,
     /// The number of runs that had known failures and no others.
     pub known_runs: u64,
-    /// The optional checks that got their input in any run. `None` if that is unknown.
+    /// The optional checks that were exercised in any run. `None` if unknown.
     #[doc(hidden)]
     pub exercised: Option<Exercised>,
     /// The runs that omitted a liveness stage or probe, by the reason.
     #[doc(hidden)]
     pub omitted_probes: BTreeMap<String, Occurrences>,
-    /// While known failures are recorded: for the cause of a stall, the listed symptoms that it takes the place of.
+    /// While recording known failures: maps a stall's cause to the listed symptoms that it replaces.
     #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
 }
@@ -92,38 +92,39 @@ impl CauseCounts {
 
     /// Adds the counts of other runs.
     pub fn merge(&mut self, other: &Self) {
-        for (mine, theirs) in [(&mut self.known, &other.known), (&mut self.new, &other.new)] {
-            theirs.iter().for_each(|(cause, count)| mine.entry(cause.clone()).or_default().merge(count));
+        for (target, source) in [(&mut self.known, &other.known), (&mut self.new, &other.new)] {
+            source.iter().for_each(|(cause, count)| target.entry(cause.clone()).or_default().merge(count));
         }
         self.known_runs = self.known_runs.saturating_add(other.known_runs);
         self.add_exercised(other.exercised);
         for (reason, count) in &other.omitted_probes {
             self.omitted_probes.entry(reason.clone()).or_default().merge(count);
         }
-        for (cause, old) in &other.replaces {
-            self.replaces.entry(cause.clone()).or_default().extend(old.iter().cloned());
+        for (cause, replaced) in &other.replaces {
+            self.replaces.entry(cause.clone()).or_default().extend(replaced.iter().cloned());
         }
         self.truncate();
     }
 
     fn add_exercised(&mut self, exercised: Option<Exercised>) {
-        exercised.into_iter().for_each(|more| self.exercised.get_or_insert_default().merge(more));
+        exercised.into_iter().for_each(|other| self.exercised.get_or_insert_default().merge(other));
     }
 
-    /// A stall has a cause that names the scenario only if an entry of an earlier release lists it that way.
-    fn note_replacements(&mut self, scenario: &Scenario, causes: &[Cause]) {
-        let of_stall =
+    /// Records which legacy stall causes the run's other stall causes replace. A stall cause names its
+    /// scenario only if a known-failures entry from an earlier release lists it that way.
+    fn record_replacements(&mut self, scenario: &Scenario, causes: &[Cause]) {
+        let is_stall =
             |cause: &&Cause| cause.property() == Property::Progress && !cause.text().starts_with("unmet `");
         let suffix = format!(" in {}", scenario.name());
-        let (old, new): (Vec<_>, Vec<_>) =
-            causes.iter().filter(of_stall).partition(|it| it.text().ends_with(&suffix));
-        for cause in new.into_iter().filter(|_| !old.is_empty()) {
-            self.replaces.entry(cause.clone()).or_default().extend(old.iter().copied().cloned());
+        let (legacy, current): (Vec<_>, Vec<_>) =
+            causes.iter().filter(is_stall).partition(|cause| cause.text().ends_with(&suffix));
+        for cause in current.into_iter().filter(|_| !legacy.is_empty()) {
+            self.replaces.entry(cause.clone()).or_default().extend(legacy.iter().copied().cloned());
         }
     }
 
     fn truncate(&mut self) {
-        while self.new.len() > MAX_NEW {
+        while self.new.len() > MAX_NEW_CAUSES {
             self.new.pop_last();
         }
     }
@@ -146,23 +147,24 @@ impl CauseLog {
         if causes.is_empty() && omitted.is_none() {
             return;
         }
-        let once = Occurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
+        let occurrence = Occurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
         let mut counts = self.lock();
         if let Some(reason) = omitted {
-            counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&once);
+            counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&occurrence);
         }
         if scenario.exemptions().accepts_all() {
-            counts.note_replacements(scenario, &causes);
+            counts.record_replacements(scenario, &causes);
         }
         counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);
         for cause in causes {
-            let list = if scenario.exemptions().knows(&cause) { &mut counts.known } else { &mut counts.new };
-            list.entry(cause).or_default().merge(&once);
+            let causes_by_kind =
+                if scenario.exemptions().is_known(&cause) { &mut counts.known } else { &mut counts.new };
+            causes_by_kind.entry(cause).or_default().merge(&occurrence);
         }
         counts.truncate();
     }
 
-    /// Adds the optional checks that got their input in a run.
+    /// Adds the optional checks that a run exercised.
     pub(crate) fn add_exercised(&self, exercised: Option<Exercised>) {
         self.lock().add_exercised(exercised);
     }

@@ -7,25 +7,25 @@ use whitewater_check::exemptions::Cause;
 use whitewater_check::internal::exercised::Exercised;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_sim::administered::Orders;
+use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// A run that has finished but is not recorded yet.
-pub(crate) struct Finished {
+pub(crate) struct FinishedRun {
     /// The index of its job or batch.
     pub(crate) job: usize,
     pub(crate) seed: u64,
     pub(crate) result: Result<(Verdict, Option<Difference>), Unsupported>,
-    orders: Orders,
+    admin_counts: AdminCounts,
     causes: Vec<Cause>,
     /// The optional checks that got their input.
     pub(crate) exercised: Option<Exercised>,
 }
 
-impl Finished {
+impl FinishedRun {
     /// The run that `runner` has just finished.
     pub(crate) fn new(
         job: usize,
@@ -37,7 +37,7 @@ impl Finished {
             job,
             seed,
             result,
-            orders: runner.orders(),
+            admin_counts: runner.orders(),
             causes: runner.causes(),
             exercised: runner.exercised(),
         }
@@ -45,7 +45,14 @@ impl Finished {
 
     /// A run that the system refused.
     pub(crate) fn refused(job: usize, seed: u64, why: Unsupported) -> Self {
-        Self { job, seed, result: Err(why), orders: Orders::default(), causes: Vec::new(), exercised: None }
+        Self {
+            job,
+            seed,
+            result: Err(why),
+            admin_counts: AdminCounts::default(),
+            causes: Vec::new(),
+            exercised: None,
+        }
     }
 
     /// Adds the run to the summary of its scenario, and its causes to `log`. Returns true if it failed or was
@@ -53,23 +60,24 @@ impl Finished {
     pub(crate) fn add_to(self, summary: &mut Summary, scenario: &Scenario, log: &CauseLog) -> bool {
         let (verdict, difference) = match self.result {
             Ok(result) => result,
-            Err(Unsupported(why)) => {
-                summary.refuse(why);
+            Err(Unsupported(reason)) => {
+                summary.record_rejection(reason);
                 return false;
             }
         };
         let failed = verdict.outcome() != Outcome::Held || difference.is_some();
         log.add(scenario, &verdict, self.causes);
         summary.add(verdict);
-        summary.orders.merge(&self.orders);
+        summary.orders.merge(&self.admin_counts);
         difference.into_iter().for_each(|difference| summary.add_difference(difference));
         failed
     }
 
-    /// `None` if the system refused the run, or if it ran out of memory and so cannot be compared.
+    /// The run's digest. `None` if the system rejected the run, or if it ran out of memory and so
+    /// cannot be compared.
     pub(crate) fn digest(&self) -> Option<u64> {
         let (verdict, _) = self.result.as_ref().ok()?;
-        (!memory::ran_out(verdict)).then_some(verdict.digest)
+        (!memory::ran_out_of_memory(verdict)).then_some(verdict.digest)
     }
 
     /// Returns true if the system panicked or its process failed, even as a known failure.

@@ -3,14 +3,14 @@
 //! The threads share the scheduler, and send their results over a channel to the caller of [`run()`].
 
 use crate::jobs::batch::Batch;
-use crate::jobs::schedule::Turns;
+use crate::jobs::schedule::SeedQueue;
 use crate::jobs::shard::Shard;
 use crate::runner::determinism::Difference;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
-use crate::runner::finished::Finished;
+use crate::runner::finished::FinishedRun;
 use crate::runner::summary::Summary;
 use crate::runner::worker::{Worker, locked};
-use crate::why::{Line, Story, filmed};
+use crate::why::{Explanation, Line, run_and_explain};
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -19,36 +19,39 @@ use std::thread;
 use std::time::Duration;
 use whitewater_check::types::{At, NodeId};
 use whitewater_sim::internal::memory;
-use whitewater_sim::run::{Pulse, Settings};
+use whitewater_sim::run::{RunMonitor, Settings};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
-/// The largest number of events of a failing run that is explained without being asked for. Such a run takes some
-/// seconds and a gigabyte of memory.
-const FILMED: u64 = 4_000_000;
+#[doc(hidden)]
+pub use crate::compat::run::*;
 
-/// The largest number of finished runs that wait to be added up.
-const BACKLOG: usize = 256;
+/// The maximum number of events in a failing run that is explained automatically. Explaining a run
+/// of this size takes a few seconds and a gigabyte of memory.
+const MAX_EXPLAINED_EVENTS: u64 = 4_000_000;
+
+/// The maximum number of finished runs queued for the collector.
+const MAX_PENDING_RESULTS: usize = 256;
 
 /// How often the abort flag is polled.
-const TICK: Duration = Duration::from_millis(100);
+const ABORT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The settings of a campaign. They do not change what the runs find.
+/// The options of a campaign. They do not affect what the runs find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct How {
+pub struct RunOptions {
     /// The settings of each run.
     pub settings: Settings,
     /// Whether each run is done twice and compared.
     pub twice: bool,
-    /// Whether the failures that are shown are run once more to explain them.
+    /// Whether to explain the reported failures, which requires rerunning them.
     pub tells_why: bool,
     /// The number of threads.
     pub threads: usize,
 }
 
-/// A progress message to the caller.
+/// A progress event for the caller.
 #[derive(Debug)]
-pub enum News<'a> {
+pub enum RunEvent<'a> {
     /// A run has ended.
     Run {
         /// The number of finished runs.
@@ -58,12 +61,12 @@ pub enum News<'a> {
         /// The number of runs with a violation, an unmet expectation or a difference.
         failed: u64,
     },
-    /// All runs of this batch, and of all batches before it, have ended.
+    /// A batch is complete: all its runs, and those of all earlier batches, have ended.
     Leg(usize, &'a Summary),
 }
 
-/// Runs every batch and returns a summary of each. Raising `abort` ends the campaign; the runs that are under way then do
-/// not count.
+/// Runs every batch and returns a summary of each. Setting `abort` ends the campaign, and the runs
+/// in progress are not counted.
 ///
 /// # Panics
 ///
@@ -71,11 +74,11 @@ pub enum News<'a> {
 /// panic of the system under test is caught.
 pub fn run(
     batches: &[Batch<'_>],
-    how: &How,
+    options: &RunOptions,
     abort: &AtomicBool,
-    watch: &mut dyn FnMut(News<'_>),
+    on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> Vec<Summary> {
-    run_with_causes(batches, how, abort, watch).0
+    run_with_causes(batches, options, abort, on_event).0
 }
 
 /// Like [`run()`], and also counts the causes of the failures, including known ones.
@@ -85,23 +88,26 @@ pub fn run(
 /// As [`run()`].
 pub fn run_with_causes(
     batches: &[Batch<'_>],
-    how: &How,
+    options: &RunOptions,
     abort: &AtomicBool,
-    watch: &mut dyn FnMut(News<'_>),
+    on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
     let causes = CauseLog::default();
-    let turns = Mutex::new(Turns::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
-    let (sender, results) = sync_channel(BACKLOG);
+    let queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
+    let (sender, results) = sync_channel(MAX_PENDING_RESULTS);
     thread::scope(|scope| {
-        let pulses: Vec<Arc<Pulse>> = (0..how.threads.max(1)).map(|_| Arc::default()).collect();
-        let spawn = |pulse: &Arc<Pulse>| {
-            let (turns, sender, pulse) = (&turns, sender.clone(), Arc::clone(pulse));
-            scope.spawn(move || work(Worker::new(how.settings, pulse, abort), batches, turns, how, &sender))
+        let monitors: Vec<Arc<RunMonitor>> = (0..options.threads.max(1)).map(|_| Arc::default()).collect();
+        let spawn = |monitor: &Arc<RunMonitor>| {
+            let (queue, sender, monitor) = (&queue, sender.clone(), Arc::clone(monitor));
+            scope.spawn(move || {
+                run_worker(Worker::new(options.settings, monitor, abort), batches, queue, options, &sender)
+            })
         };
-        let workers: Vec<_> = pulses.iter().map(spawn).collect();
+        let workers: Vec<_> = monitors.iter().map(spawn).collect();
+        // Without this, the channel would not disconnect when the last worker exits.
         drop(sender);
-        let results = Results { results, abort, pulses: &pulses };
-        let summaries = collect(batches, how, results, &causes, watch);
+        let results = ResultStream { receiver: results, abort, monitors: &monitors };
+        let summaries = collect(batches, options, results, &causes, on_event);
         for worker in workers {
             worker.join().unwrap_or_else(|panic| resume_unwind(panic));
         }
@@ -109,48 +115,48 @@ pub fn run_with_causes(
     })
 }
 
-/// One thread: does runs and sends their results until no run is left.
-fn work(
+/// The loop of a worker thread: executes runs and sends their results until none is left.
+fn run_worker(
     mut worker: Worker<'_>,
     batches: &[Batch<'_>],
-    turns: &Mutex<Turns>,
-    how: &How,
-    sender: &SyncSender<Finished>,
+    queue: &Mutex<SeedQueue>,
+    options: &RunOptions,
+    sender: &SyncSender<FinishedRun>,
 ) {
-    while let Some((number, seed)) = worker.next(|| locked(turns).take_sequentially()) {
-        let batch = &batches[number];
-        let is_shown = how.settings.keep == Keep::All && batch.seeds.count() == 1;
-        let mut run = worker.run(number, batch, seed, how.twice);
+    while let Some((index, seed)) = worker.next_run(|| locked(queue).take_sequentially()) {
+        let batch = &batches[index];
+        let keep_trace = options.settings.keep == Keep::All && batch.seeds.count() == 1;
+        let mut run = worker.run(index, batch, seed, options.twice);
         // The trace of a passing run is only shown if it is the only run.
         if let Ok((verdict, _)) = &mut run.result
             && verdict.outcome() == Outcome::Held
-            && !is_shown
+            && !keep_trace
         {
             verdict.trace = Vec::new();
         }
-        if worker.is_left() || sender.send(run).is_err() {
+        if worker.is_cancelled() || sender.send(run).is_err() {
             return;
         }
     }
 }
 
-/// The results of the workers, as they arrive. When `abort` is raised, it also ends the runs that are under way.
-struct Results<'a> {
-    results: Receiver<Finished>,
+/// Yields the workers' results as they arrive. Cancels the runs in progress when `abort` is set.
+struct ResultStream<'a> {
+    receiver: Receiver<FinishedRun>,
     abort: &'a AtomicBool,
-    pulses: &'a [Arc<Pulse>],
+    monitors: &'a [Arc<RunMonitor>],
 }
 
-impl Iterator for Results<'_> {
-    type Item = Finished;
+impl Iterator for ResultStream<'_> {
+    type Item = FinishedRun;
 
-    fn next(&mut self) -> Option<Finished> {
+    fn next(&mut self) -> Option<FinishedRun> {
         loop {
             if self.abort.load(Ordering::Relaxed) {
-                self.pulses.iter().for_each(|pulse| pulse.leave());
+                self.monitors.iter().for_each(|monitor| monitor.cancel());
             }
-            match self.results.recv_timeout(TICK) {
-                Ok(done) => return Some(done),
+            match self.receiver.recv_timeout(ABORT_POLL_INTERVAL) {
+                Ok(run) => return Some(run),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return None,
             }
@@ -158,71 +164,74 @@ impl Iterator for Results<'_> {
     }
 }
 
-/// Adds up the results, and reports each batch in the order of the batches.
+/// Aggregates the results and reports each completed batch, in batch order.
 fn collect(
     batches: &[Batch<'_>],
-    how: &How,
-    results: Results<'_>,
-    log: &CauseLog,
-    watch: &mut dyn FnMut(News<'_>),
+    options: &RunOptions,
+    results: ResultStream<'_>,
+    cause_log: &CauseLog,
+    on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> Vec<Summary> {
-    let mut summaries: Vec<Summary> = batches.iter().map(Summary::of_batch).collect();
+    let mut summaries: Vec<Summary> = batches.iter().map(Summary::for_batch).collect();
     let total = batches.iter().map(|batch| batch.seeds.count()).sum();
     let (mut done, mut failed) = (0, 0);
-    let mut left: Vec<u128> = batches.iter().map(|batch| batch.seeds.count()).collect();
+    let mut remaining: Vec<u128> = batches.iter().map(|batch| batch.seeds.count()).collect();
     let mut skipped = vec![0; batches.len()];
-    let mut told = 0;
+    let mut reported = 0;
     for run in results {
         let batch = run.job;
         skipped[batch] += u128::from(run.result.is_err());
-        failed += u64::from(run.add_to(&mut summaries[batch], batches[batch].scenario, log));
+        failed += u64::from(run.add_to(&mut summaries[batch], batches[batch].scenario, cause_log));
         done += 1;
-        watch(News::Run { done, total, failed });
-        left[batch] -= 1;
-        while left.get(told) == Some(&0) {
-            summaries[told].skip_runs(skipped[told]);
-            look_again(&batches[told], how, &mut summaries[told]);
-            watch(News::Leg(told, &summaries[told]));
-            told += 1;
+        on_event(RunEvent::Run { done, total, failed });
+        remaining[batch] -= 1;
+        while remaining.get(reported) == Some(&0) {
+            summaries[reported].skip_runs(skipped[reported]);
+            explain_failures(&batches[reported], options, &mut summaries[reported]);
+            on_event(RunEvent::Leg(reported, &summaries[reported]));
+            reported += 1;
         }
     }
-    for ((batch, summary), skipped) in batches.iter().zip(&mut summaries).zip(skipped).skip(told) {
+    // After an abort, finalize the batches that were never completed.
+    for ((batch, summary), skipped) in batches.iter().zip(&mut summaries).zip(skipped).skip(reported) {
         summary.skip_runs(skipped);
-        look_again(batch, how, summary);
+        explain_failures(batch, options, summary);
     }
     summaries
 }
 
-/// Runs the failures that are shown once more, for their full traces and their explanations. If a second run differs
-/// from the first, the summary records the difference.
-fn look_again(batch: &Batch<'_>, how: &How, summary: &mut Summary) {
-    if !how.tells_why {
+/// Reruns the reported failures to get their full traces and explanations. If a rerun differs from
+/// the original run, the summary records the difference.
+fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summary) {
+    if !options.tells_why {
         return;
     }
     let mut differences = Vec::new();
     for failure in [&mut summary.violation, &mut summary.missed].into_iter().flatten() {
-        if failure.events > FILMED {
-            _ = summary.stories.insert(failure.seed, too_long(failure));
+        if failure.events > MAX_EXPLAINED_EVENTS {
+            _ = summary.stories.insert(failure.seed, too_long_notice(failure));
             continue;
         }
-        let Ok((again, story)) = filmed(batch, failure.seed, &how.settings) else { continue };
-        if again.digest == failure.digest {
-            failure.trace = again.trace;
-            _ = summary.stories.insert(failure.seed, story);
-        } else if !memory::ran_out(failure) {
-            let digests = (failure.digest, again.digest);
+        let Ok((rerun, explanation)) = run_and_explain(batch, failure.seed, &options.settings) else {
+            continue;
+        };
+        if rerun.digest == failure.digest {
+            failure.trace = rerun.trace;
+            _ = summary.stories.insert(failure.seed, explanation);
+        } else if !memory::ran_out_of_memory(failure) {
+            let digests = (failure.digest, rerun.digest);
             differences.push(Difference { seed: failure.seed, step: None, digests });
         }
     }
     differences.into_iter().for_each(|difference| summary.add_difference(difference));
 }
 
-/// The text in place of an explanation, for a run with too many events.
-fn too_long(verdict: &Verdict) -> Story {
+/// The notice shown instead of an explanation for a run with too many events.
+fn too_long_notice(verdict: &Verdict) -> Explanation {
     let text = format!(
         "not explained, because the run has {} events; `why` explains it, with more time and memory",
         verdict.events
     );
     let at = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
-    Story { lines: vec![Line { at, text, section: "".into(), broken: false }], needs: None }
+    Explanation { lines: vec![Line { at, text, section: "".into(), broken: false }], needs: None }
 }

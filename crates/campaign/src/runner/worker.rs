@@ -1,68 +1,69 @@
 //! One thread of a campaign: takes seeds and runs each of them once or twice.
 //!
-//! [`run`](mod@crate::runner::run) and [`fuzz`](crate::runner::fuzz) both use it, and start their threads themselves. The threads of
-//! `run` borrow the scenarios of its caller, so they must end before it returns. The threads of `fuzz` own everything,
-//! so the campaign can end although a run never does.
+//! Both [`run`](mod@crate::runner::run) and [`fuzz`](crate::runner::fuzz) use it, but spawn their
+//! own threads. The threads of `run` borrow the caller's scenarios, so they must end before it
+//! returns. The threads of `fuzz` own their data, so the campaign can end even if a run hangs.
 
 use crate::jobs::batch::Batch;
 use crate::runner::determinism::run_twice;
-use crate::runner::finished::Finished;
+use crate::runner::finished::FinishedRun;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use whitewater_sim::run::{Pulse, Runner, Settings};
+use whitewater_sim::run::{RunMonitor, Runner, Settings};
 
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
     settings: Settings,
-    /// Shows the progress of the current run to other threads, which may also end it.
-    pulse: Arc<Pulse>,
-    /// Raised when no thread of the campaign is to take another seed.
+    /// Exposes the progress of the current run to other threads, and lets them cancel it.
+    monitor: Arc<RunMonitor>,
+    /// When set, no thread of the campaign takes another seed.
     stopped: &'a AtomicBool,
-    /// For each system a runner, which reuses the memory of its last run.
+    /// One cached runner per system, so that a run reuses the allocations of the previous one.
     runners: BTreeMap<String, Box<dyn Runner>>,
 }
 
 impl<'a> Worker<'a> {
-    pub(crate) fn new(settings: Settings, pulse: Arc<Pulse>, stopped: &'a AtomicBool) -> Self {
-        Self { settings, pulse, stopped, runners: BTreeMap::new() }
+    pub(crate) fn new(settings: Settings, monitor: Arc<RunMonitor>, stopped: &'a AtomicBool) -> Self {
+        Self { settings, monitor, stopped, runners: BTreeMap::new() }
     }
 
     /// Takes the next run with `take`. Returns `None` if none is left or the campaign was stopped.
-    pub(crate) fn next<T>(&self, take: impl FnOnce() -> Option<T>) -> Option<T> {
+    pub(crate) fn next_run<T>(&self, take: impl FnOnce() -> Option<T>) -> Option<T> {
         if self.stopped.load(Ordering::Relaxed) { None } else { take() }
     }
 
     /// Runs a seed. With `twice` it runs the seed again on a new runner and returns the difference, if there is one.
-    pub(crate) fn run(&mut self, job: usize, batch: &Batch<'_>, seed: u64, twice: bool) -> Finished {
+    pub(crate) fn run(&mut self, job: usize, batch: &Batch<'_>, seed: u64, twice: bool) -> FinishedRun {
         let plan = batch.plan(seed);
-        let make = || new_runner(batch, &self.pulse);
-        let runner = self.runners.entry(plan.system.name.clone()).or_insert_with(make).as_mut();
+        let make_runner = || new_runner(batch, &self.monitor);
+        let runner = self.runners.entry(plan.system.name.clone()).or_insert_with(make_runner).as_mut();
         // Scenarios share the runner, but not their exemptions.
         runner.exempt(batch.scenario.exemptions());
         let result = match twice {
-            true => run_twice(plan, &self.settings, runner, make().as_mut()),
+            true => run_twice(plan, &self.settings, runner, make_runner().as_mut()),
             false => runner.run(plan, &self.settings).map(|verdict| (verdict, None)),
         };
         match result {
             Ok((mut verdict, difference)) => {
+                // The per-step digests are only needed to compare the two runs.
                 verdict.ladder = Vec::new();
-                Finished::new(job, seed, Ok((verdict, difference)), runner)
+                FinishedRun::new(job, seed, Ok((verdict, difference)), runner)
             }
             // The runner may still hold the counts of its previous run.
-            Err(why) => Finished::refused(job, seed, why),
+            Err(why) => FinishedRun::refused(job, seed, why),
         }
     }
 
-    /// Returns true if another thread has ended the current run. Its result means nothing then.
-    pub(crate) fn is_left(&self) -> bool {
-        self.pulse.is_left()
+    /// Returns true if another thread has cancelled the current run, whose result is then invalid.
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.monitor.is_cancelled()
     }
 
-    /// Makes a runner that has not run anything yet.
+    /// Creates a runner with no state from earlier runs.
     pub(crate) fn new_runner(&self, batch: &Batch<'_>) -> Box<dyn Runner> {
-        new_runner(batch, &self.pulse)
+        new_runner(batch, &self.monitor)
     }
 }
 
@@ -75,13 +76,13 @@ impl Drop for Worker<'_> {
     }
 }
 
-fn new_runner(batch: &Batch<'_>, pulse: &Arc<Pulse>) -> Box<dyn Runner> {
+fn new_runner(batch: &Batch<'_>, monitor: &Arc<RunMonitor>) -> Box<dyn Runner> {
     let mut runner = batch.new_runner();
-    runner.show(Arc::clone(pulse));
+    runner.show(Arc::clone(monitor));
     runner
 }
 
-/// Takes a lock. A poisoned lock is safe to use here, because no thread leaves its data half changed.
+/// Locks a mutex, ignoring poisoning. This is safe because no thread leaves the data inconsistent.
 pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,35 +1,37 @@
-//! Delta debugging: leaves out half of the elements of a list, then quarters, and so on down to single elements, as
-//! long as the rest still works.
+//! Delta debugging: removes halves of a list, then quarters, and so on down to single elements, as
+//! long as the rest still reproduces the failure.
 //!
-//! If this goes down to single elements, the result is minimal: no element can be left out alone. The caller tries the
-//! candidates. It may try several at once, and reports the first one that works.
+//! With a minimum chunk size of 1, the result is 1-minimal: no single element can be removed. The
+//! caller tests the candidates, possibly in parallel, and reports the first one that reproduces.
 
 use std::ops::Range;
 
-/// Receives the kept positions and some ranges of them. Returns the first range that can be left out.
-pub(super) type Try<'a> = &'a mut dyn FnMut(&[usize], &[Range<usize>]) -> Option<usize>;
+/// Takes the kept positions and ranges over them. Returns the index of the first removable range.
+pub(super) type TryRemove<'a> = &'a mut dyn FnMut(&[usize], &[Range<usize>]) -> Option<usize>;
 
-/// Leaves out as many of `length` elements as possible, in chunks down to `smallest` elements. Calls `try_in_order`
-/// until it finds nothing more to leave out. Returns the positions that are left.
-pub(super) fn ddmin(length: usize, smallest: usize, try_in_order: Try<'_>) -> Vec<usize> {
+/// Removes as many of `length` elements as possible, in chunks of at least `min_chunk` elements.
+/// Calls `try_remove` until nothing more can be removed. Returns the remaining positions.
+pub(super) fn ddmin(length: usize, min_chunk: usize, try_remove: TryRemove<'_>) -> Vec<usize> {
     let mut kept: Vec<usize> = (0..length).collect();
-    let mut chunk = length;
-    while chunk >= smallest.max(1) && !kept.is_empty() {
-        let removed = sweep(&mut kept, chunk, try_in_order);
-        if chunk > smallest || !removed {
-            chunk /= 2;
+    let mut chunk_size = length;
+    while chunk_size >= min_chunk.max(1) && !kept.is_empty() {
+        let removed = remove_chunks(&mut kept, chunk_size, try_remove);
+        // Repeat the smallest chunk size until nothing changes: one removal can enable another.
+        if chunk_size > min_chunk || !removed {
+            chunk_size /= 2;
         }
     }
     kept
 }
 
-/// Tries each chunk once, from front to back. Returns true if at least one was left out.
-fn sweep(kept: &mut Vec<usize>, chunk: usize, try_in_order: Try<'_>) -> bool {
+/// Tries to remove each chunk once, front to back. Returns true if any was removed.
+fn remove_chunks(kept: &mut Vec<usize>, chunk_size: usize, try_remove: TryRemove<'_>) -> bool {
     let (mut begin, mut removed) = (0, false);
     while begin < kept.len() {
-        let starts = (begin..kept.len()).step_by(chunk);
-        let ranges: Vec<Range<usize>> = starts.map(|start| start..(start + chunk).min(kept.len())).collect();
-        let Some(first) = try_in_order(kept, &ranges) else { break };
+        let starts = (begin..kept.len()).step_by(chunk_size);
+        let ranges: Vec<Range<usize>> =
+            starts.map(|start| start..(start + chunk_size).min(kept.len())).collect();
+        let Some(first) = try_remove(kept, &ranges) else { break };
         begin = ranges[first].start;
         kept.drain(ranges[first].clone());
         removed = true;
@@ -43,22 +45,24 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    /// Runs [`ddmin`], where `will_do` returns true for a set of positions that is enough.
-    fn minimised(length: usize, will_do: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
+    /// Runs [`ddmin`] with a predicate that says whether the kept positions reproduce the failure.
+    fn run_ddmin(length: usize, reproduces: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
         let without =
             |kept: &[usize], range: &Range<usize>| [&kept[..range.start], &kept[range.end..]].concat();
-        ddmin(length, 1, &mut |kept, ranges| ranges.iter().position(|range| will_do(&without(kept, range))))
+        ddmin(length, 1, &mut |kept, ranges| {
+            ranges.iter().position(|range| reproduces(&without(kept, range)))
+        })
     }
 
-    /// The slow and obvious way: removes one position at a time until none can go.
-    fn obviously(length: usize, will_do: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
+    /// A slow reference implementation: removes one position at a time until none can be removed.
+    fn reference_shrink(length: usize, reproduces: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
         let mut kept: Vec<usize> = (0..length).collect();
-        while let Some(place) = (0..kept.len()).find(|&place| {
+        while let Some(index) = (0..kept.len()).find(|&index| {
             let mut fewer = kept.clone();
-            fewer.remove(place);
-            will_do(&fewer)
+            fewer.remove(index);
+            reproduces(&fewer)
         }) {
-            kept.remove(place);
+            kept.remove(index);
         }
         kept
     }
@@ -67,28 +71,28 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn where_some_places_are_needed_these_are_left(
+        fn ddmin_keeps_exactly_the_needed_elements(
             length in 0..60_usize,
             needed in proptest::collection::btree_set(0..60_usize, 0..8),
         ) {
-            let needed: Vec<usize> = needed.into_iter().filter(|place| *place < length).collect();
-            let will_do = |kept: &[usize]| needed.iter().all(|place| kept.contains(place));
-            prop_assert_eq!(minimised(length, &will_do), obviously(length, &will_do));
-            prop_assert_eq!(minimised(length, &will_do), needed);
+            let needed: Vec<usize> = needed.into_iter().filter(|index| *index < length).collect();
+            let reproduces = |kept: &[usize]| needed.iter().all(|index| kept.contains(index));
+            prop_assert_eq!(run_ddmin(length, &reproduces), reference_shrink(length, &reproduces));
+            prop_assert_eq!(run_ddmin(length, &reproduces), needed);
         }
 
         #[test]
-        fn whatever_will_do_no_single_place_can_go(length in 1..24_usize, salt in 0..u64::MAX) {
-            let will_do = |kept: &[usize]| {
-                let set = kept.iter().fold(0_u64, |set, place| set | 1 << place);
-                kept.len() == length || whitewater_scenario::chance::mix(set, salt).is_multiple_of(5)
+        fn ddmin_result_is_1_minimal_for_any_predicate(length in 1..24_usize, salt in 0..u64::MAX) {
+            let reproduces = |kept: &[usize]| {
+                let set = kept.iter().fold(0_u64, |set, index| set | 1 << index);
+                kept.len() == length || whitewater_scenario::draws::mix(set, salt).is_multiple_of(5)
             };
-            let left = minimised(length, &will_do);
-            prop_assert!(will_do(&left));
-            for place in 0..left.len() {
-                let mut fewer = left.clone();
-                fewer.remove(place);
-                prop_assert!(!will_do(&fewer), "{left:?} needs no {}", left[place]);
+            let result = run_ddmin(length, &reproduces);
+            prop_assert!(reproduces(&result));
+            for index in 0..result.len() {
+                let mut fewer = result.clone();
+                fewer.remove(index);
+                prop_assert!(!reproduces(&fewer), "{result:?} needs no {}", result[index]);
             }
         }
     }

@@ -3,51 +3,54 @@
 //! The sequence of candidates does not depend on the budget, and shrinking stops only at a checkpoint. A larger
 //! budget therefore passes through every checkpoint of a smaller one, and cannot end with a worse result.
 
-/// The first checkpoint, in steps of work. Each later one is half as far again.
+/// The first checkpoint, in steps of work. Each later one is 1.5 times the previous one.
 const FIRST_CHECKPOINT: u64 = 10_000;
 
-/// Without a gain, the search continues for one run of the best plan per `BUDGET_PER_RUN` steps of the budget, and
-/// at most for `PATIENCE_RUNS`.
-const PATIENCE_RUNS: u64 = 3_000;
+/// Without a significant gain, the search continues for one run of the best plan per
+/// `BUDGET_PER_RUN` steps of budget, up to `MAX_RUNS_WITHOUT_GAIN` runs.
+const MAX_RUNS_WITHOUT_GAIN: u64 = 3_000;
 const BUDGET_PER_RUN: u64 = 200;
 
-/// A plan of this cost gets the whole budget in addition, and a cheaper one its share.
-const LONG_COST: u64 = 600;
+/// A plan of this cost additionally gets the whole budget; a cheaper one a proportional share.
+const FULL_BUDGET_COST: u64 = 600;
 
-/// An improvement counts as a gain if it saves one part in this many.
-const GAIN: u64 = 25;
+/// An improvement is significant if it lowers the cost by at least 1/25.
+const MIN_GAIN_DIVISOR: u64 = 25;
 
-/// The work done and the work allowed, in steps.
+/// The limit on shrinking work, in steps. Significant gains extend it, up to the user's budget.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Effort {
+pub(super) struct WorkBudget {
     /// The last checkpoint within the user's budget.
     budget: u64,
     /// The cost after the last gain.
     cost: u64,
     /// The checkpoint at which shrinking stops unless there is another gain.
-    end: u64,
+    limit: u64,
 }
 
-impl Effort {
+impl WorkBudget {
     pub(super) fn new(budget: u64) -> Self {
-        let end = checkpoints().take_while(|checkpoint| *checkpoint <= budget).last();
-        let end = end.unwrap_or(FIRST_CHECKPOINT);
-        Self { budget: end, cost: u64::MAX, end }
+        let limit = checkpoints().take_while(|checkpoint| *checkpoint <= budget).last();
+        let limit = limit.unwrap_or(FIRST_CHECKPOINT);
+        Self { budget: limit, cost: u64::MAX, limit }
     }
 
     /// The amount of work at which shrinking stops, unless a better plan is found first.
-    pub(super) fn end(self) -> u64 {
-        self.end
+    pub(super) fn limit(self) -> u64 {
+        self.limit
     }
 
-    /// Notes that a plan of this cost was found after `spent` steps.
-    pub(super) fn improved(&mut self, cost: u64, spent: u64) {
-        if cost <= self.cost - self.cost / GAIN {
-            let share = (self.budget / LONG_COST).saturating_mul(cost);
-            let patience =
-                PATIENCE_RUNS.min(self.budget / BUDGET_PER_RUN).saturating_mul(cost).saturating_add(share);
+    /// Records that a plan of this cost was found after `spent` steps of work.
+    pub(super) fn record_improvement(&mut self, cost: u64, spent: u64) {
+        // Tiny improvements do not extend the search, or it would always use the whole budget.
+        if cost <= self.cost - self.cost / MIN_GAIN_DIVISOR {
+            let budget_share = (self.budget / FULL_BUDGET_COST).saturating_mul(cost);
+            let allowance = MAX_RUNS_WITHOUT_GAIN
+                .min(self.budget / BUDGET_PER_RUN)
+                .saturating_mul(cost)
+                .saturating_add(budget_share);
             self.cost = cost;
-            self.end = next_checkpoint(spent.saturating_add(patience)).min(self.budget);
+            self.limit = next_checkpoint(spent.saturating_add(allowance)).min(self.budget);
         }
     }
 }

@@ -1,18 +1,20 @@
-//! Shrinking: turns a failing run into the smallest plan that fails in the same way, without random events.
+//! Shrinking: reduces a failing run to a minimal, non-random plan that fails in the same way.
 //!
-//! It runs these passes in `rounds`, until they stop paying (`effort`):
+//! These passes run in `rounds` until they stop making progress (`effort`):
 //!
-//! 1. Make up short plans, in the hope that one fails in the same way (`random_plans`).
-//! 2. While the plan is long, look for a seed that fails sooner (`reseed`). Write out its random events as acts
-//!    (`scripted`), leave out acts by kind and in halves (`stages`, `ddmin`), and simplify the rest (`simplify`,
-//!    `initial_state`).
-//! 3. Try small random changes, also to the plan without its faults of single messages (`search`).
+//! 1. Generate short random plans, in case one fails in the same way (`random_plans`).
+//! 2. While the plan is long, search for a seed that fails sooner (`reseed`). Script its random
+//!    events as actions (`scripted`), remove actions by kind and by delta debugging (`stages`,
+//!    `ddmin`), and simplify the rest (`simplify`, `initial_state`).
+//! 3. Try small random mutations, also of the plan without its per-message faults (`search`).
 //!
-//! At checkpoints it leaves out each fault in turn, which proves that the remaining ones are needed (`needed_faults`).
+//! At checkpoints, each fault is removed in turn to prove that the remaining ones are needed
+//! (`needed_faults`).
 //!
-//! A candidate counts only if it violates the same property with the same kind of causal trail (`candidate`). All threads
-//! try candidates at the same time (`pool`); their number does not change the result.
+//! A candidate is accepted only if it violates the same property with the same kind of causal trail
+//! (`candidate`). Candidates run in parallel (`pool`); the thread count does not affect the result.
 
+mod annealing;
 mod candidate;
 mod ddmin;
 mod effort;
@@ -23,50 +25,52 @@ mod random_plans;
 mod reseed;
 mod rounds;
 mod scripted;
-mod search;
 mod simplify;
 mod stages;
 
 use crate::causes::trail::trail;
-use crate::jobs::batch::MakeRunner;
-pub use crate::shrink::candidate::faults;
-use crate::shrink::candidate::{Goal, Sighting, cost, is_fault, work};
-use crate::shrink::effort::{Effort, next_checkpoint};
-use crate::shrink::needed_faults::Proven;
-pub use crate::shrink::needed_faults::{needs, needs_of_capsule, needs_with};
-use crate::shrink::pool::{Bounded, Pool};
+use crate::jobs::batch::RunnerFactory;
+pub use crate::shrink::candidate::count_faults;
+use crate::shrink::candidate::{FailurePoint, TargetFailure, cost, is_fault, run_work};
+use crate::shrink::effort::{WorkBudget, next_checkpoint};
+use crate::shrink::needed_faults::CheckedCandidate;
+pub use crate::shrink::needed_faults::{needed_faults, needed_faults_of_capsule, needed_faults_with};
+use crate::shrink::pool::{BoundedPlan, Pool};
 use crate::shrink::scripted::time_of;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::plan::{Act, Plan};
+use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
+
+#[doc(hidden)]
+pub use crate::compat::shrink::*;
 
 const MS: Nanos = 1_000_000;
 
 /// A delay is short if an election timeout is at least this many times as long. A short delay does not prevent an
 /// election (§5.6).
-const SHORT: Nanos = 10;
+const SHORT_DELAY_DIVISOR: Nanos = 10;
 
-/// A failing run that is to be made smaller.
+/// A failing run to shrink.
 #[derive(Clone, Debug)]
-pub struct Case {
+pub struct FailingCase {
     /// The plan of the failing run.
     pub plan: Plan,
     /// The violated property.
     pub property: Property,
-    /// Makes runners of the system.
-    pub runner: MakeRunner,
+    /// Creates runners for the system under test.
+    pub runner: RunnerFactory,
 }
 
 /// The limits of shrinking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct How {
-    /// The most work, in steps, including that of starting clusters and of linearizability searches. Shrinking ends
-    /// sooner if it stops making progress. A larger budget never gives a costlier plan.
+pub struct ShrinkOptions {
+    /// The maximum work, in steps, including cluster startup and linearizability searches. Shrinking
+    /// ends sooner if it stops making progress. A larger budget never gives a costlier plan.
     pub budget: u64,
     /// The number of threads. It does not change the result.
     pub threads: usize,
@@ -74,8 +78,8 @@ pub struct How {
 
 /// The size of a failing run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Size {
-    /// The step that shows the violation.
+pub struct RunSize {
+    /// The step at which the violation is detected.
     pub steps: u32,
     /// The number of faults before the violation.
     pub faults: usize,
@@ -85,204 +89,216 @@ pub struct Size {
 
 /// The result of shrinking.
 #[derive(Clone, Debug)]
-pub struct Shrunk {
+pub struct ShrinkResult {
     /// The smallest plan that fails the same way.
     pub plan: Plan,
     /// The size of the original run.
-    pub from: Size,
+    pub from: RunSize,
     /// The size of the run of the smallest plan.
-    pub to: Size,
+    pub to: RunSize,
     /// The positions in the timeline of the remaining faults, if each was proven to be needed. Otherwise empty.
     pub needs: Vec<usize>,
     /// The work of the search, in steps.
     pub spent: u64,
 }
 
-/// Makes a failing run smaller. Calls `keep` with the smallest plan so far, several times. Raising `abort` ends the
-/// work with that plan. Returns `None` if the plan does not violate the property.
-pub fn shrink(case: &Case, how: &How, abort: &AtomicBool, keep: &mut dyn FnMut(&Plan)) -> Option<Shrunk> {
-    shrink_with(case, &Exemptions::default(), how, abort, keep)
+/// Shrinks a failing run. Periodically calls `on_improved` with the smallest plan so far. Setting `abort`
+/// stops early with that plan. Returns `None` if the plan does not violate the property.
+pub fn shrink(
+    case: &FailingCase,
+    options: &ShrinkOptions,
+    abort: &AtomicBool,
+    on_improved: &mut dyn FnMut(&Plan),
+) -> Option<ShrinkResult> {
+    shrink_with(case, &Exemptions::default(), options, abort, on_improved)
 }
 
 /// Like [`shrink`], with waivers and known failures, so that a new failure does not shrink into a known one.
 pub fn shrink_with(
-    case: &Case,
+    case: &FailingCase,
     exemptions: &Exemptions,
-    how: &How,
+    options: &ShrinkOptions,
     abort: &AtomicBool,
-    keep: &mut dyn FnMut(&Plan),
-) -> Option<Shrunk> {
-    let mut pool = Pool::new(case, exemptions, how.threads, abort);
+    on_improved: &mut dyn FnMut(&Plan),
+) -> Option<ShrinkResult> {
+    let mut pool = Pool::new(case, exemptions, options.threads, abort);
     let is_panic = case.property == Property::Panicked;
     // A run that expects a violation reports no causes.
     let start = if is_panic { case.plan.clone().without_expectations() } else { case.plan.clone() };
-    let first =
-        pool.run(&start, &Settings { story: true, keep: Keep::All, ..Goal::all_of(case.property) })?;
+    let verdict = pool.run(
+        &start,
+        &Settings { story: true, keep: Keep::All, ..TargetFailure::settings_for(case.property) },
+    )?;
     let panic =
         pool.runner().causes().into_iter().find(|cause| is_panic && cause.property() == case.property);
-    let finding = first.found_of(case.property)?;
-    let goal = Goal { property: case.property, trail: Some(trail(&first.trace, finding)), panic };
-    let seen = Sighting::of(finding, &first);
-    let faults = first.story.as_ref().map_or(0, |story| {
-        story.acts.iter().filter(|act| is_fault(act) && time_of(act) <= seen.time).count()
+    let finding = verdict.failure_of(case.property)?;
+    let target =
+        TargetFailure { property: case.property, trail: Some(trail(&verdict.trace, finding)), panic };
+    let failure = FailurePoint::new(finding, &verdict);
+    let faults = verdict.story.as_ref().map_or(0, |log| {
+        log.acts.iter().filter(|entry| is_fault(entry) && time_of(entry) <= failure.time).count()
     });
-    let palette = random_plans::palette(first.story.as_deref());
-    let from = Size { steps: seen.step, faults, nodes: case.plan.nodes };
+    let action_kinds = random_plans::action_kinds(verdict.story.as_deref());
+    let from = RunSize { steps: failure.step, faults, nodes: case.plan.nodes };
     let plan = case.plan.clone().without_expectations();
     let plan = Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan };
-    let now = Candidate { cost: cost(&plan, seen), plan, seen };
+    let current = Candidate { cost: cost(&plan, failure), plan, failure };
     let mut shrinker = Shrinker {
         pool,
-        goal,
-        original: now.plan.clone(),
-        drawn: now.clone(),
-        best: Candidate { cost: u64::MAX, ..now.clone() },
-        now,
-        spare: None,
-        descents: 0,
-        reseeds: 0,
-        palette,
-        effort: Effort::new(how.budget),
-        limit: u64::MAX,
-        proof_due: Some(next_checkpoint(0)),
+        target,
+        original: current.plan.clone(),
+        seeded: current.clone(),
+        best: Candidate { cost: u64::MAX, ..current.clone() },
+        current,
+        less_random: None,
+        ddmin_passes: 0,
+        next_reseed: 0,
+        action_kinds,
+        budget: WorkBudget::new(options.budget),
+        pass_limit: u64::MAX,
+        next_check: Some(next_checkpoint(0)),
         result: None,
-        keep,
+        on_improved,
     };
-    shrinker.search();
+    shrinker.run_rounds();
     let spent = shrinker.pool.spent;
-    let Proven { candidate: best, needs } = shrinker.finish();
+    let CheckedCandidate { candidate: best, needed_faults } = shrinker.finish();
     // While the plan still draws random faults, the faults in its timeline are not all faults.
-    let faults = if best.plan.chaos.is_empty() { candidate::faults(&best.plan) } else { from.faults };
-    let to = Size { steps: best.seen.step, faults, nodes: best.plan.nodes };
-    Some(Shrunk { from, to, needs, spent, plan: best.plan })
+    let faults = if best.plan.chaos.is_empty() { count_faults(&best.plan) } else { from.faults };
+    let to = RunSize { steps: best.failure.step, faults, nodes: best.plan.nodes };
+    Some(ShrinkResult { from, to, needs: needed_faults, spent, plan: best.plan })
 }
 
-/// A plan that shows the failure.
+/// A plan that reproduces the failure.
 #[derive(Clone, Debug)]
 struct Candidate {
     plan: Plan,
-    seen: Sighting,
+    failure: FailurePoint,
     cost: u64,
 }
 
 impl Candidate {
-    /// A failing plan without the acts after the failure.
-    fn new(mut plan: Plan, seen: Sighting) -> Self {
-        plan.timeline.retain(|act| time_of(act) <= seen.time || time_of(act) == Nanos::MAX);
-        // If the failure only shows at the end of the run, it must show at the new end, too.
-        plan.run_for = plan.run_for.min((seen.time / MS + 1) * MS);
-        Self { cost: cost(&plan, seen), plan, seen }
+    /// Creates a candidate, dropping the actions after the failure.
+    fn new(mut plan: Plan, failure: FailurePoint) -> Self {
+        plan.timeline.retain(|entry| time_of(entry) <= failure.time || time_of(entry) == Nanos::MAX);
+        // A failure that is only detected at the end of the run must be detected at the new end, too.
+        plan.run_for = plan.run_for.min((failure.time / MS + 1) * MS);
+        Self { cost: cost(&plan, failure), plan, failure }
     }
 }
 
-/// The state of the work.
+/// The state shared by all shrinking passes.
 struct Shrinker<'a> {
     pool: Pool<'a>,
-    goal: Goal,
-    /// The current candidate.
-    now: Candidate,
+    target: TargetFailure,
+    current: Candidate,
     /// The candidate with the lowest cost so far.
     best: Candidate,
     /// A candidate with fewer random parts than the best one, but a higher cost.
-    spare: Option<Candidate>,
+    less_random: Option<Candidate>,
     /// The plan of the failing run.
     original: Plan,
     /// The shortest run that still draws its faults and requests from the scenario.
-    drawn: Candidate,
-    /// How many times such a run was taken apart.
-    descents: u64,
-    /// The number of the next variation of the scenario.
-    reseeds: u64,
-    /// The kinds of acts in the failing run. New acts are made from them.
-    palette: Vec<Act>,
-    effort: Effort,
+    seeded: Candidate,
+    /// How many times delta debugging has been applied to such a run.
+    ddmin_passes: u64,
+    /// The index of the next scenario variation to try when reseeding.
+    next_reseed: u64,
+    /// One example of each kind of action in the failing run. New actions are derived from them.
+    action_kinds: Vec<Action>,
+    budget: WorkBudget,
     /// The amount of work at which the current pass ends.
-    limit: u64,
+    pass_limit: u64,
     /// The checkpoint at which the faults of the best plan are checked, unless that has been done.
-    proof_due: Option<u64>,
+    next_check: Option<u64>,
     /// The cheapest plan of any checkpoint.
-    result: Option<Proven>,
-    keep: &'a mut dyn FnMut(&Plan),
+    result: Option<CheckedCandidate>,
+    on_improved: &'a mut dyn FnMut(&Plan),
 }
 
-impl How {
+impl ShrinkOptions {
     /// Returns true if a search that did this much work was ended by the budget.
     #[must_use]
     pub fn is_exhausted_by(&self, spent: u64) -> bool {
-        spent >= Effort::new(self.budget).end()
+        spent >= WorkBudget::new(self.budget).limit()
     }
 }
 
-impl Shrunk {
+impl ShrinkResult {
     /// The size by which results are compared: steps and nodes, 12 for each fault, 2 for each other action, and
     /// more for what is still random or on the disks at the start.
     #[must_use]
     pub fn cost(&self) -> u64 {
-        cost(&self.plan, Sighting { step: self.to.steps, time: self.plan.run_for, events: 0 })
+        cost(&self.plan, FailurePoint { step: self.to.steps, time: self.plan.run_for, events: 0 })
     }
 
     /// Returns true if each remaining fault was proven to be needed.
     #[must_use]
     pub fn needs_every_fault(&self) -> bool {
-        self.plan.chaos.is_empty() && self.needs.len() == faults(&self.plan)
+        self.plan.chaos.is_empty() && self.needs.len() == count_faults(&self.plan)
     }
 }
 
 impl Shrinker<'_> {
-    /// Returns true if the current pass has used its share, or shrinking is over.
-    fn is_over(&self) -> bool {
-        self.pool.is_over(self.end())
+    /// Returns true if the current pass has used up its share of work, or shrinking has ended.
+    fn is_exhausted(&self) -> bool {
+        self.pool.is_exhausted(self.work_limit())
     }
 
-    fn end(&self) -> u64 {
-        self.limit.min(self.effort.end())
+    fn work_limit(&self) -> u64 {
+        self.pass_limit.min(self.budget.limit())
     }
 
-    /// Runs a pass that may do this much work.
-    fn within(&mut self, share: u64, pass: impl FnOnce(&mut Self)) {
-        let outer = self.limit;
-        self.limit = outer.min(self.pool.spent.saturating_add(share));
+    /// Runs a pass with a limit on its work.
+    fn with_budget(&mut self, max_work: u64, pass: impl FnOnce(&mut Self)) {
+        let outer_limit = self.pass_limit;
+        self.pass_limit = outer_limit.min(self.pool.spent.saturating_add(max_work));
         pass(self);
-        self.limit = outer;
+        self.pass_limit = outer_limit;
     }
 
-    /// Returns true if the failure only shows at the end of the run.
-    fn is_seen_at_end(&self) -> bool {
-        self.now.seen.time >= self.now.plan.run_for
+    /// Returns true if the failure is only detected at the end of the run.
+    fn fails_at_end(&self) -> bool {
+        self.current.failure.time >= self.current.plan.run_for
     }
 
-    /// Returns true if a delay of this length cannot be the reason why a cluster does not settle.
-    fn is_short(&self, time: Nanos) -> bool {
-        !self.goal.is_stall() || time * SHORT <= self.now.plan.timing.election_timeout_min
+    /// Returns true if a delay is too short to cause the stall, or if the failure is not a stall.
+    fn is_short_delay(&self, time: Nanos) -> bool {
+        !self.target.is_stall() || time * SHORT_DELAY_DIVISOR <= self.current.plan.timing.election_timeout_min
     }
 
-    /// Takes the first candidate that shows the failure and costs less than `below`. Returns its position.
-    fn take(&mut self, candidates: &mut dyn Iterator<Item = Plan>, below: u64) -> Option<usize> {
-        self.take_below(&mut candidates.map(|plan| (plan, below)))
+    /// Accepts the first candidate that reproduces the failure and costs less than `max_cost`. Returns its
+    /// index.
+    fn accept_first(&mut self, candidates: &mut dyn Iterator<Item = Plan>, max_cost: u64) -> Option<usize> {
+        self.accept_first_bounded(&mut candidates.map(|plan| (plan, max_cost)))
     }
 
-    /// Takes the first candidate that shows the failure and costs less than its own bound. Returns its position.
-    fn take_below(&mut self, candidates: &mut dyn Iterator<Item = Bounded>) -> Option<usize> {
-        if self.is_over() {
+    /// Accepts the first candidate that reproduces the failure and costs less than its own bound.
+    /// Returns its index.
+    fn accept_first_bounded(&mut self, candidates: &mut dyn Iterator<Item = BoundedPlan>) -> Option<usize> {
+        if self.is_exhausted() {
             return None;
         }
-        let hit = self.pool.first(candidates, &self.goal, self.now.seen, self.end())?;
-        self.now = Candidate::new(hit.plan, hit.seen);
-        if self.now.cost < self.best.cost {
-            if self.proof_due.is_some_and(|checkpoint| checkpoint <= hit.spent_before) {
+        let winner =
+            self.pool.first_accepted(candidates, &self.target, self.current.failure, self.work_limit())?;
+        self.current = Candidate::new(winner.plan, winner.failure);
+        if self.current.cost < self.best.cost {
+            // A smaller budget would have stopped at that checkpoint with the previous best plan, so check
+            // that plan before replacing it.
+            if self.next_check.is_some_and(|checkpoint| checkpoint <= winner.spent_before) {
                 self.checkpoint();
             }
-            self.best = self.now.clone();
-            self.proof_due = Some(next_checkpoint(hit.spent_before));
-            self.effort.improved(self.best.cost, hit.spent_before);
+            self.best = self.current.clone();
+            self.next_check = Some(next_checkpoint(winner.spent_before));
+            self.budget.record_improvement(self.best.cost, winner.spent_before);
         }
-        Some(hit.place)
+        Some(winner.index)
     }
 
-    /// Runs the current plan and records its events as acts.
-    fn story(&mut self) -> Option<Verdict> {
-        let settings = self.goal.settings(self.now.seen.events * 2 + 1_000);
-        let plan = self.now.plan.clone();
+    /// Runs the current plan and records its events as actions.
+    fn record_actions(&mut self) -> Option<Verdict> {
+        let settings = self.target.settings(self.current.failure.events * 2 + 1_000);
+        let plan = self.current.plan.clone();
         self.pool.run(&plan, &Settings { story: true, ..settings })
     }
 }
@@ -290,14 +306,14 @@ impl Shrinker<'_> {
 impl Pool<'_> {
     fn run(&mut self, plan: &Plan, settings: &Settings) -> Option<Verdict> {
         let verdict = self.runner().run(plan.clone(), settings).ok()?;
-        self.spent += work(plan, Some(&verdict));
+        self.spent += run_work(plan, Some(&verdict));
         Some(verdict)
     }
 }
 
-impl Goal {
-    /// The settings of a run that must show a property.
-    fn all_of(property: Property) -> Settings {
+impl TargetFailure {
+    /// The settings for a run that looks for any violation of this property.
+    fn settings_for(property: Property) -> Settings {
         Self { property, trail: None, panic: None }.settings(Settings::default().max_events)
     }
 }

@@ -1,13 +1,13 @@
-//! Tries candidates on all threads and returns the first one, in their order, that meets the conditions.
+//! Runs candidates in parallel and returns the first acceptable one, in candidate order.
 //!
-//! Each thread keeps its runners and reuses the memory of their last runs. The result does not depend on the number of
-//! threads: every candidate before the returned one has been tried and has failed the conditions, and only these runs
-//! count towards the budget.
+//! Each thread keeps its runners to reuse their allocations. The result does not depend on the
+//! number of threads: every candidate before the returned one has been rejected, and only these
+//! runs count towards the budget.
 
-use crate::jobs::batch::MakeRunner;
+use crate::jobs::batch::RunnerFactory;
 use crate::jobs::interleaved::Interleaved;
-use crate::shrink::Case;
-use crate::shrink::candidate::{Goal, Observation, Sighting, cost, cost_without_steps};
+use crate::shrink::FailingCase;
+use crate::shrink::candidate::{CandidateResult, FailurePoint, TargetFailure, cost, cost_without_steps};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -19,146 +19,151 @@ use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Runner;
 
-/// The largest number of candidates for each thread before all threads wait for each other.
-const BATCH: usize = 64;
+/// The maximum number of candidates per thread before the threads synchronize.
+const MAX_BATCH_PER_THREAD: usize = 64;
 
-/// Waking a thread pays only if there are this many candidates for it.
-const MIN_SHARE: usize = 4;
+/// Waking a thread is only worthwhile if there are at least this many candidates for it.
+const MIN_CANDIDATES_PER_THREAD: usize = 4;
 
-/// The events that a candidate may have in addition to its share of those of the current run.
-const SPARE_EVENTS: u64 = 40;
+/// Slack added to a candidate's event limit, which is scaled from the current run.
+const EXTRA_EVENTS: u64 = 40;
 
-/// A candidate that meets the conditions.
+/// An accepted candidate: it reproduces the failure below its cost bound.
 #[derive(Clone, Debug)]
-pub(super) struct Hit {
-    /// Its position among the candidates.
-    pub place: usize,
-    /// Its plan.
+pub(super) struct Winner {
+    /// Its index among the candidates.
+    pub index: usize,
     pub plan: Plan,
-    /// Where it shows the failure.
-    pub seen: Sighting,
+    /// Where its run reproduces the failure.
+    pub failure: FailurePoint,
     /// The work that was done before it was tried.
     pub spent_before: u64,
 }
 
 /// A candidate, and the cost that it must stay below.
-pub(super) type Bounded = (Plan, u64);
+pub(super) type BoundedPlan = (Plan, u64);
 
-/// A candidate with its conditions.
+/// A candidate with its cost bound and event limit.
 struct Attempt {
     plan: Plan,
-    below: u64,
+    max_cost: u64,
     max_events: u64,
-    /// Identifies the plan and the goal.
+    /// A hash of the plan and of whether the causal trail must match.
     key: u64,
 }
 
 impl Attempt {
-    /// Limits the run to the events that it can have if it is to win. `current` gives the events per step.
-    fn new((plan, below): Bounded, goal: &Goal, current: Sighting) -> Self {
+    /// Limits the run to the events it can have and still be accepted. `current` provides the ratio of
+    /// events to steps.
+    fn new((plan, max_cost): BoundedPlan, target: &TargetFailure, current: FailurePoint) -> Self {
         let steps =
-            below.saturating_sub(cost_without_steps(&plan)).min(u64::from(current.step) * 5 / 4 + 150);
-        let max_events = steps * current.events / u64::from(current.step) * 9 / 8 + SPARE_EVENTS;
+            max_cost.saturating_sub(cost_without_steps(&plan)).min(u64::from(current.step) * 5 / 4 + 150);
+        let max_events = steps * current.events / u64::from(current.step) * 9 / 8 + EXTRA_EVENTS;
         let mut hasher = DefaultHasher::new();
-        (&plan, goal.trail.is_some()).hash(&mut hasher);
-        Self { plan, below, max_events, key: hasher.finish() }
+        (&plan, target.trail.is_some()).hash(&mut hasher);
+        Self { plan, max_cost, max_events, key: hasher.finish() }
     }
 
-    fn is_won_by(&self, seen: Sighting) -> bool {
-        cost(&self.plan, seen) < self.below
+    fn is_accepted(&self, failure: FailurePoint) -> bool {
+        cost(&self.plan, failure) < self.max_cost
     }
 }
 
-/// What is known of the candidates that lost, by their keys: their event limit, and where they showed the failure.
+/// The rejected candidates, by key: their event limit, and where they reproduced the failure.
 #[derive(Default)]
-struct Losses(BTreeMap<u64, (u64, Option<Sighting>)>);
+struct RejectionCache(BTreeMap<u64, (u64, Option<FailurePoint>)>);
 
-impl Losses {
-    fn predict(&self, attempt: &Attempt) -> bool {
-        self.0.get(&attempt.key).is_some_and(|(max_events, seen)| match seen {
-            Some(seen) => !attempt.is_won_by(*seen),
+impl RejectionCache {
+    fn rejects(&self, attempt: &Attempt) -> bool {
+        self.0.get(&attempt.key).is_some_and(|(max_events, failure)| match failure {
+            Some(failure) => !attempt.is_accepted(*failure),
+            // A higher event limit might still reach the failure, so only an equal or lower one is known.
             None => *max_events >= attempt.max_events,
         })
     }
 }
 
 /// Candidates that are tried together.
-struct Batch {
-    /// Each with whether it has to be run.
+struct AttemptBatch {
+    /// Each attempt, and whether it has to be run.
     attempts: Vec<(Attempt, bool)>,
-    goal: Goal,
-    next: AtomicUsize,
-    /// The lowest position so far that meets the conditions.
-    first: AtomicUsize,
-    looks: Mutex<Vec<Option<Observation>>>,
+    target: TargetFailure,
+    next_index: AtomicUsize,
+    /// The lowest index accepted so far.
+    first_accepted: AtomicUsize,
+    results: Mutex<Vec<Option<CandidateResult>>>,
 }
 
-impl Batch {
-    /// The position of the next candidate that has to be run and can still be the first to win.
-    fn take(&self) -> Option<usize> {
-        let places = std::iter::repeat_with(|| self.next.fetch_add(1, Ordering::Relaxed));
-        let is_open =
-            |place: &usize| *place < self.attempts.len() && *place <= self.first.load(Ordering::Relaxed);
-        places.take_while(is_open).find(|place| self.attempts[*place].1)
+impl AttemptBatch {
+    /// Claims the next candidate that has to be run and can still be the first accepted one.
+    fn claim_next(&self) -> Option<usize> {
+        let indexes = std::iter::repeat_with(|| self.next_index.fetch_add(1, Ordering::Relaxed));
+        let is_open = |index: &usize| {
+            *index < self.attempts.len() && *index <= self.first_accepted.load(Ordering::Relaxed)
+        };
+        indexes.take_while(is_open).find(|index| self.attempts[*index].1)
     }
 
-    fn look(&self, place: usize, runner: &mut dyn Runner) -> Observation {
-        let (attempt, _) = &self.attempts[place];
-        self.goal.look(runner, &attempt.plan, attempt.max_events)
+    fn run_attempt(&self, index: usize, runner: &mut dyn Runner) -> CandidateResult {
+        let (attempt, _) = &self.attempts[index];
+        self.target.run_candidate(runner, &attempt.plan, attempt.max_events)
     }
 
-    fn record(&self, place: usize, look: Observation) {
-        if look.seen.is_some_and(|seen| self.attempts[place].0.is_won_by(seen)) {
-            self.first.fetch_min(place, Ordering::Relaxed);
+    fn record(&self, index: usize, result: CandidateResult) {
+        if result.failure.is_some_and(|failure| self.attempts[index].0.is_accepted(failure)) {
+            self.first_accepted.fetch_min(index, Ordering::Relaxed);
         }
-        self.looks.lock().unwrap_or_else(PoisonError::into_inner)[place] = Some(look);
+        self.results.lock().unwrap_or_else(PoisonError::into_inner)[index] = Some(result);
     }
 }
 
-/// What one thread runs candidates on.
+/// The runners on which one thread runs candidates.
 struct Worker {
-    make: MakeRunner,
+    make_runner: RunnerFactory,
     exemptions: Exemptions,
     runner: Box<dyn Runner>,
-    interleaved: Interleaved<usize, Observation>,
+    interleaved: Interleaved<usize, CandidateResult>,
 }
 
 impl Worker {
-    fn new(make: MakeRunner, exemptions: Exemptions, interleaves: bool) -> Self {
-        let runner = new_runner(make, &exemptions);
+    fn new(make_runner: RunnerFactory, exemptions: Exemptions, interleaves: bool) -> Self {
+        let runner = new_runner(make_runner, &exemptions);
         let interleaved = Interleaved::new(runner.interleaver().filter(|_| interleaves), usize::MAX);
-        Self { make, exemptions, runner, interleaved }
+        Self { make_runner, exemptions, runner, interleaved }
     }
 
-    fn work(&mut self, batch: &Arc<Batch>) {
+    fn run_batch(&mut self, batch: &Arc<AttemptBatch>) {
         loop {
             while batch.attempts.len() > 1
-                && self.interleaved.has_room()
-                && let Some(place) = batch.take()
+                && self.interleaved.has_free_slot()
+                && let Some(index) = batch.claim_next()
             {
                 let batch = Arc::clone(batch);
-                let run = move |runner: &mut dyn Runner| batch.look(place, runner);
-                self.interleaved.start(place, || new_runner(self.make, &self.exemptions), run);
+                let run = move |runner: &mut dyn Runner| batch.run_attempt(index, runner);
+                self.interleaved.start(index, || new_runner(self.make_runner, &self.exemptions), run);
             }
-            let alone = match self.interleaved.wait() {
-                Some(Ok((place, look))) => {
-                    batch.record(place, look);
+            let solo_indexes = match self.interleaved.wait() {
+                Some(Ok((index, result))) => {
+                    batch.record(index, result);
                     continue;
                 }
+                // The shared process failed, so rerun its candidates one at a time.
                 Some(Err(aborted)) => aborted.keys,
-                None => match batch.take() {
-                    Some(place) => vec![place],
+                None => match batch.claim_next() {
+                    Some(index) => vec![index],
                     None => return,
                 },
             };
-            alone.into_iter().for_each(|place| batch.record(place, batch.look(place, self.runner.as_mut())));
+            solo_indexes
+                .into_iter()
+                .for_each(|index| batch.record(index, batch.run_attempt(index, self.runner.as_mut())));
         }
     }
 }
 
-/// An additional thread.
-struct Helper {
-    jobs: Sender<Arc<Batch>>,
+/// A worker thread other than the calling thread.
+struct HelperThread {
+    jobs: Sender<Arc<AttemptBatch>>,
     done: Receiver<()>,
     thread: JoinHandle<()>,
 }
@@ -166,31 +171,37 @@ struct Helper {
 /// The threads that try candidates.
 pub(super) struct Pool<'a> {
     worker: Worker,
-    helpers: Vec<Helper>,
-    /// Raised when no more candidates are to be tried.
+    helpers: Vec<HelperThread>,
+    /// When set, no more candidates are tried.
     abort: &'a AtomicBool,
-    losses: Losses,
-    /// The cost of all runs that count, in steps.
+    rejections: RejectionCache,
+    /// The work counted against the budget so far, in steps.
     pub spent: u64,
 }
 
 impl<'a> Pool<'a> {
     /// A pool of `threads` threads, including the calling thread.
-    pub(super) fn new(case: &Case, exemptions: &Exemptions, threads: usize, abort: &'a AtomicBool) -> Self {
-        // A process that exits or hangs takes its other runs with it.
-        let (make, interleaves) = (case.runner, case.property != Property::Panicked);
-        let helpers = (1..threads.max(1)).map(|_| helper(make, exemptions.clone(), interleaves)).collect();
+    pub(super) fn new(
+        case: &FailingCase,
+        exemptions: &Exemptions,
+        threads: usize,
+        abort: &'a AtomicBool,
+    ) -> Self {
+        // Do not interleave when shrinking a panic: a process that exits or hangs aborts all its runs.
+        let (make_runner, interleaves) = (case.runner, case.property != Property::Panicked);
+        let helpers =
+            (1..threads.max(1)).map(|_| spawn_helper(make_runner, exemptions.clone(), interleaves)).collect();
         Self {
-            worker: Worker::new(make, exemptions.clone(), interleaves),
+            worker: Worker::new(make_runner, exemptions.clone(), interleaves),
             helpers,
             abort,
-            losses: Losses::default(),
+            rejections: RejectionCache::default(),
             spent: 0,
         }
     }
 
     /// Returns true if the budget is spent or the work was aborted.
-    pub(super) fn is_over(&self, budget: u64) -> bool {
+    pub(super) fn is_exhausted(&self, budget: u64) -> bool {
         self.spent >= budget || self.abort.load(Ordering::Relaxed)
     }
 
@@ -199,67 +210,72 @@ impl<'a> Pool<'a> {
         self.worker.runner.as_mut()
     }
 
-    /// Returns the first candidate that shows the failure below its bound. Returns `None` if there is none, or the
-    /// budget is spent or the work aborted first. `current` is the run that the candidates compete with.
-    pub(super) fn first(
+    /// Returns the first candidate that reproduces the failure below its cost bound. Returns `None` if
+    /// there is none, the budget runs out, or shrinking is aborted. `current` is the run to beat.
+    pub(super) fn first_accepted(
         &mut self,
-        candidates: &mut dyn Iterator<Item = Bounded>,
-        goal: &Goal,
-        current: Sighting,
+        candidates: &mut dyn Iterator<Item = BoundedPlan>,
+        target: &TargetFailure,
+        current: FailurePoint,
         budget: u64,
-    ) -> Option<Hit> {
-        let mut attempts = candidates.map(|candidate| Attempt::new(candidate, goal, current));
-        let (mut before, mut size) = (0, 1);
-        while !self.is_over(budget) {
+    ) -> Option<Winner> {
+        let mut attempts = candidates.map(|candidate| Attempt::new(candidate, target, current));
+        let (mut offset, mut size) = (0, 1);
+        while !self.is_exhausted(budget) {
             // Most passes succeed at once or not for a long time, so the first candidates are tried alone.
-            let count = if self.helpers.is_empty() && !self.worker.interleaved.has_room() { 1 } else { size };
+            let count =
+                if self.helpers.is_empty() && !self.worker.interleaved.has_free_slot() { 1 } else { size };
             let batch: Vec<Attempt> = attempts.by_ref().take(count).collect();
             if batch.is_empty() {
                 return None;
             }
             let tried = batch.len();
-            if let Some(hit) = self.try_all(batch, goal, budget) {
-                return Some(Hit { place: before + hit.place, ..hit });
+            if let Some(winner) = self.try_all(batch, target, budget) {
+                return Some(Winner { index: offset + winner.index, ..winner });
             }
-            before += tried;
-            size = (before / 2).clamp(1, BATCH * (1 + self.helpers.len()));
+            offset += tried;
+            size = (offset / 2).clamp(1, MAX_BATCH_PER_THREAD * (1 + self.helpers.len()));
         }
         None
     }
 
-    fn try_all(&mut self, attempts: Vec<Attempt>, goal: &Goal, budget: u64) -> Option<Hit> {
-        let with_need = |attempt| {
-            let is_new = !self.losses.predict(&attempt);
+    fn try_all(&mut self, attempts: Vec<Attempt>, target: &TargetFailure, budget: u64) -> Option<Winner> {
+        let mark_if_new = |attempt| {
+            let is_new = !self.rejections.rejects(&attempt);
             (attempt, is_new)
         };
-        let attempts: Vec<_> = attempts.into_iter().map(with_need).collect();
-        let helpers = &self.helpers[..self.helpers.len().min(attempts.len() / MIN_SHARE)];
-        let looks = Mutex::new(vec![None; attempts.len()]);
-        let (next, first) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
-        let batch = Arc::new(Batch { attempts, goal: goal.clone(), next, first, looks });
+        let attempts: Vec<_> = attempts.into_iter().map(mark_if_new).collect();
+        let helpers = &self.helpers[..self.helpers.len().min(attempts.len() / MIN_CANDIDATES_PER_THREAD)];
+        let results = Mutex::new(vec![None; attempts.len()]);
+        let (next_index, first_accepted) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
+        let batch =
+            Arc::new(AttemptBatch { attempts, target: target.clone(), next_index, first_accepted, results });
         for helper in helpers {
             helper.jobs.send(Arc::clone(&batch)).expect("a helper waits for jobs as long as the pool lives");
         }
-        self.worker.work(&batch);
+        self.worker.run_batch(&batch);
         for helper in helpers {
             helper.done.recv().expect("a helper panics only over a mistake of this program");
         }
-        let looks = std::mem::take(&mut *batch.looks.lock().unwrap_or_else(PoisonError::into_inner));
-        for (place, ((attempt, _), look)) in batch.attempts.iter().zip(looks).enumerate() {
+        let results = std::mem::take(&mut *batch.results.lock().unwrap_or_else(PoisonError::into_inner));
+        for (index, ((attempt, _), result)) in batch.attempts.iter().zip(results).enumerate() {
             let spent_before = self.spent;
             if spent_before >= budget {
                 return None;
             }
-            // A single thread would also know the losses earlier in this batch.
-            let Some(Observation { seen, work }) = look.filter(|_| !self.losses.predict(attempt)) else {
+            // Recheck the cache: a single thread would have seen the rejections earlier in this batch.
+            let Some(CandidateResult { failure, work }) =
+                result.filter(|_| !self.rejections.rejects(attempt))
+            else {
+                // Charge for a skipped candidate too, so that an endless stream of them exhausts the budget.
                 self.spent += 1;
                 continue;
             };
             self.spent += work;
-            if let Some(seen) = seen.filter(|seen| attempt.is_won_by(*seen)) {
-                return Some(Hit { place, plan: attempt.plan.clone(), seen, spent_before });
+            if let Some(failure) = failure.filter(|failure| attempt.is_accepted(*failure)) {
+                return Some(Winner { index, plan: attempt.plan.clone(), failure, spent_before });
             }
-            self.losses.0.insert(attempt.key, (attempt.max_events, seen));
+            self.rejections.0.insert(attempt.key, (attempt.max_events, failure));
         }
         None
     }
@@ -267,7 +283,7 @@ impl<'a> Pool<'a> {
 
 impl Drop for Pool<'_> {
     fn drop(&mut self) {
-        for Helper { jobs, done, thread } in self.helpers.drain(..) {
+        for HelperThread { jobs, done, thread } in self.helpers.drain(..) {
             drop((jobs, done));
             // The panic of a helper was already reported when its batch ended.
             _ = thread.join();
@@ -276,24 +292,24 @@ impl Drop for Pool<'_> {
 }
 
 /// A runner that applies these waivers and known failures.
-pub(super) fn new_runner(make: MakeRunner, exemptions: &Exemptions) -> Box<dyn Runner> {
-    let mut runner = make();
+pub(super) fn new_runner(make_runner: RunnerFactory, exemptions: &Exemptions) -> Box<dyn Runner> {
+    let mut runner = make_runner();
     runner.exempt(exemptions);
     runner
 }
 
-fn helper(make: MakeRunner, exemptions: Exemptions, interleaves: bool) -> Helper {
-    let (jobs, inbox) = channel::<Arc<Batch>>();
-    let (tell, done) = channel();
+fn spawn_helper(make_runner: RunnerFactory, exemptions: Exemptions, interleaves: bool) -> HelperThread {
+    let (jobs, inbox) = channel::<Arc<AttemptBatch>>();
+    let (done_sender, done) = channel();
     let thread = thread::spawn(move || {
-        let mut worker = Worker::new(make, exemptions, interleaves);
+        let mut worker = Worker::new(make_runner, exemptions, interleaves);
         for batch in inbox {
-            worker.work(&batch);
+            worker.run_batch(&batch);
             drop(batch);
-            if tell.send(()).is_err() {
+            if done_sender.send(()).is_err() {
                 return;
             }
         }
     });
-    Helper { jobs, done, thread }
+    HelperThread { jobs, done, thread }
 }

@@ -4,50 +4,52 @@
 //! delta debugging. The scenario's own chaos often produces the same failure early in another run.
 
 use crate::shrink::Shrinker;
+use crate::shrink::annealing::KeyedRng;
 use crate::shrink::candidate::cost;
-use crate::shrink::search::Dice;
-use whitewater_scenario::chance::{Key, Purpose};
 use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::{Key, Purpose};
 use whitewater_scenario::plan::{ClientPlan, Pace, Plan};
 
 /// The factors by which clients are slowed down.
 const SLOWDOWNS: [u64; 4] = [1, 3, 10, 30];
 
 impl Shrinker<'_> {
-    /// Replaces the drawn run by shorter ones, until the work allowed is done.
+    /// Searches for seeds that fail sooner, until the pass has used up its work.
     pub(super) fn reseed(&mut self) {
-        self.now = self.drawn.clone();
+        self.current = self.seeded.clone();
         let original = self.original.clone();
-        while !self.is_over() && !original.chaos.is_empty() {
-            let (plan, seen) = (self.now.plan.clone(), self.now.seen);
-            let below = cost(&plan, seen) - u64::from(seen.step) / 4;
+        while !self.is_exhausted() && !original.chaos.is_empty() {
+            let (plan, failure) = (self.current.plan.clone(), self.current.failure);
+            let max_cost = cost(&plan, failure) - u64::from(failure.step) / 4;
             let key = Key::new(original.seed, Purpose::Scenario, 1 << 30);
-            let is_stall = self.goal.is_stall();
-            let mut runs = (self.reseeds..).map(|number| {
-                let mut dice = Dice::new(key.subkey(number));
-                let base = if dice.below(2) == 0 { &plan } else { &original };
-                let run_for = if is_stall { base.run_for / dice.of(&[1, 2, 4, 8]) } else { original.run_for };
-                Plan { run_for, settles: is_stall, ..lighter(base, &mut dice) }
+            let is_stall = self.target.is_stall();
+            let mut candidates = (self.next_reseed..).map(|index| {
+                let mut rng = KeyedRng::new(key.subkey(index));
+                let base = if rng.below(2) == 0 { &plan } else { &original };
+                let run_for =
+                    if is_stall { base.run_for / rng.choose(&[1, 2, 4, 8]) } else { original.run_for };
+                Plan { run_for, settles: is_stall, ..with_lighter_load(base, &mut rng) }
             });
             let spent = self.pool.spent;
-            let taken = self.take(&mut runs, below);
-            // The number of misses depends on how far the threads ran ahead, but the work that counts does not.
-            self.reseeds += self.pool.spent - spent;
-            if taken.is_some() {
-                self.drawn = self.now.clone();
+            let accepted = self.accept_first(&mut candidates, max_cost);
+            // Advance by the work spent, which unlike the number of candidates drawn does not depend on how
+            // far the threads ran ahead.
+            self.next_reseed += self.pool.spent - spent;
+            if accepted.is_some() {
+                self.seeded = self.current.clone();
             }
         }
     }
 }
 
 /// The plan with another seed, and perhaps slower clients.
-fn lighter(plan: &Plan, dice: &mut Dice) -> Plan {
-    let slowdown = dice.of(&SLOWDOWNS);
-    let clients = plan.clients.iter().map(|clients| slower(clients, slowdown)).collect();
-    Plan { seed: dice.draw(), clients, ..plan.clone() }
+fn with_lighter_load(plan: &Plan, rng: &mut KeyedRng) -> Plan {
+    let slowdown = rng.choose(&SLOWDOWNS);
+    let clients = plan.clients.iter().map(|clients| slow_down(clients, slowdown)).collect();
+    Plan { seed: rng.draw(), clients, ..plan.clone() }
 }
 
-fn slower(clients: &ClientPlan, factor: u64) -> ClientPlan {
+fn slow_down(clients: &ClientPlan, factor: u64) -> ClientPlan {
     let stretch = |pause: &Distribution| {
         let median = pause.sample(1 << 31).max(1_000_000);
         if factor == 1 {

@@ -1,115 +1,129 @@
-//! Explains why a node applied an entry (§5.3, figure 2). The entry must be committed, and in this life of the process
-//! every entry before it must be applied first.
+//! Explains why a node applied an entry (§5.3, figure 2). The entry must be committed, and the node
+//! must have applied every earlier entry since it last started.
 
 use crate::recording::Moment;
-use crate::recording::reel::Frame;
-use crate::why::format::{entries, entry, list, named, occasion};
+use crate::recording::node_history::NodeState;
+use crate::why::append_entries::ReceivedAppend;
+use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::format::{format_entry, format_full_entry, format_range, format_trigger, join_list};
 use crate::why::priority::Priority;
-use crate::why::received::Received;
-use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::trace::{DiskState, Record, What};
+use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
-impl Slice<'_> {
-    /// A node must apply the entries that it knows to be committed (figure 2). Reports one that has not done so for
-    /// longer than an election timeout, although no fault holds it back.
-    pub(super) fn stops_applying(&mut self, node: NodeId, last: Moment) {
-        let film = self.film;
-        let applied = film.frame(node, last).last_applied;
+impl Explainer<'_> {
+    /// A node must apply the entries that it knows to be committed (figure 2). Blames a node that has
+    /// not done so for longer than an election timeout, although no fault blocks it.
+    pub(super) fn check_apply_stall(&mut self, node: NodeId, last: Moment) {
+        let recording = self.recording;
+        let applied = recording.state(node, last).last_applied;
         let is_behind =
-            |frame: &Frame| frame.up && frame.last_applied == applied && frame.commit_index > applied;
-        let Some(since) = film.reel(node).since(last, is_behind) else { return };
-        let is_held_back =
-            film.plight(node).is_some_and(|plight| plight.paused || plight.disk == DiskState::Stalled);
+            |state: &NodeState| state.up && state.last_applied == applied && state.commit_index > applied;
+        let Some(since) = recording.history(node).true_since(last, is_behind) else { return };
+        let is_blocked = recording
+            .final_faults(node)
+            .is_some_and(|faults| faults.paused || faults.disk == DiskState::Stalled);
         // A node may wait until the entry is durable, and until it has handled the events in its queue.
-        let Some(durable) = film.reel(node).disk.writer(applied + 1, last) else { return };
-        let is_ready = !is_held_back && film.stored(node, applied + 1, last).is_some();
-        if is_ready && self.idle_time(node, since.max(durable.moment), last) > film.election_timeout_max {
+        let Some(durable) = recording.history(node).disk.last_change(applied + 1, last) else { return };
+        let is_ready = !is_blocked && recording.stored_entry(node, applied + 1, last).is_some();
+        if is_ready && self.idle_time(node, since.max(durable.moment), last) > recording.election_timeout_max
+        {
             let text = format!(
                 "{node} advances commitIndex to {} but never applies entry {}",
-                film.frame(node, since).commit_index,
+                recording.state(node, since).commit_index,
                 applied + 1
             );
-            self.accuse(node, since, "figure 2", text);
+            self.blame_step(node, since, "figure 2", text);
         }
     }
 
     /// Reports a node that counts entries as applied at the end of the run, although it never applied them.
-    pub(super) fn skips_last_entries(&mut self, node: NodeId, last: Moment) {
-        let (frame, end) = (self.film.frame(node, last), self.film.tape().records().len());
-        let (since, reached) = self.state_machine_before(node, end);
-        let Some(step) = self.passes_over(node, reached, (since, end)).filter(|_| frame.up) else { return };
+    pub(super) fn check_skipped_tail(&mut self, node: NodeId, last: Moment) {
+        let (state, end) = (self.recording.state(node, last), self.recording.trace().records().len());
+        let (since, applied_index) = self.state_machine_before(node, end);
+        let Some(step) = self.find_skipping_step(node, applied_index, (since, end)).filter(|_| state.up)
+        else {
+            return;
+        };
         // A system may report lastApplied when it hands entries to its state machine, shortly before they are applied.
-        if self.idle_time(node, self.film.after(step), last) > self.film.election_timeout_max {
-            self.blame_skip(step, reached);
+        if self.idle_time(node, self.recording.moment_after(step), last) > self.recording.election_timeout_max
+        {
+            self.blame_skip(step, applied_index);
         }
     }
 
-    pub(super) fn applied(&mut self, node: NodeId, index: Index, until: Moment) {
-        let film = self.film;
-        let here = |record: &Record| {
-            record.node == node && record.what == What::Applied && record.event().log_index() == index
+    pub(super) fn explain_applied(&mut self, node: NodeId, index: Index, until: Moment) {
+        let recording = self.recording;
+        let is_apply = |record: &Record| {
+            record.node == node && record.what == RecordKind::Applied && record.event().log_index() == index
         };
         let found = self
-            .records(0, film.noted(until).max(self.end_of_trace(until)))
-            .rfind(|(_, record)| here(record));
-        let Some((place, record)) = found else { return };
-        let moment = film.end_of(record.step, node);
-        let what =
-            film.entry(node, index, moment).map_or(format!("entry {index}"), |held| named(index, held));
-        let life = self.last_record(node, What::Started, 0, place).map_or(0, |start| self.record(start).step);
-        let over = film.moments()[moment].ended == Some((record.step, node));
-        if let Some(wrong) = self.out_of_order(node, place) {
-            self.applies_out_of_order(wrong);
-        } else if record.step == life {
+            .records(0, recording.trace_len(until).max(self.trace_limit(until)))
+            .rfind(|(_, record)| is_apply(record));
+        let Some((pos, record)) = found else { return };
+        let moment = recording.step_end(record.step, node);
+        let label = recording
+            .entry(node, index, moment)
+            .map_or(format!("entry {index}"), |entry| format_full_entry(index, entry));
+        let start_step =
+            self.last_record(node, RecordKind::Started, 0, pos).map_or(0, |start| self.record(start).step);
+        let step_ended = recording.moments()[moment].ended == Some((record.step, node));
+        if let Some(bad_pos) = self.find_out_of_order_apply(node, pos) {
+            self.explain_out_of_order_apply(bad_pos);
+        } else if record.step == start_step {
             let text = (
                 Topic::Apply,
-                format!("{node} applies {what} at startup, before it knows that the entry is committed"),
+                format!("{node} applies {label} at startup, before it knows that the entry is committed"),
             );
-            self.accuse_at(place, "figure 2", text);
-        } else if !over && self.applied_other(index, record) {
-            self.tell_of(Priority::APPLY, place, "§5.3", (Topic::Apply, format!("{node} applies {what}")));
-        } else if over && film.frame(node, moment).up && film.frame(node, moment).commit_index < index {
+            self.blame_at(pos, "figure 2", text);
+        } else if !step_ended && self.check_conflicting_apply(index, record) {
+            self.add_line(Priority::APPLY, pos, "§5.3", (Topic::Apply, format!("{node} applies {label}")));
+        } else if step_ended
+            && recording.state(node, moment).up
+            && recording.state(node, moment).commit_index < index
+        {
             let text = (
                 Topic::Apply,
                 format!(
-                    "{node} applies {what}, beyond its commitIndex {}",
-                    film.frame(node, moment).commit_index
+                    "{node} applies {label}, beyond its commitIndex {}",
+                    recording.state(node, moment).commit_index
                 ),
             );
-            self.accuse_at(place, "figure 2", text);
+            self.blame_at(pos, "figure 2", text);
         } else {
-            self.tell_of(Priority::APPLY, place, "§5.3", (Topic::Apply, format!("{node} applies {what}")));
+            self.add_line(Priority::APPLY, pos, "§5.3", (Topic::Apply, format!("{node} applies {label}")));
         }
-        self.ask(Claim::Committed(node, index, moment));
+        self.enqueue(Claim::Committed(node, index, moment));
     }
 
-    /// For a step that ended the run, of which only the effects are known. Returns true if the node applied a different
-    /// command than the leader that sent the message holds at this index.
-    fn applied_other(&mut self, index: Index, applied: &Record) -> bool {
-        let Some((event, _)) = self.film.tape().event(applied.step) else { return false };
-        let Some(received) = self.received(event) else { return false };
-        if self.judge_unfinished(&received) {
+    /// Checks an incomplete step that ended the run, of which only the effects are known. Returns true
+    /// if the node applied a different command than the sending leader has at this index.
+    fn check_conflicting_apply(&mut self, index: Index, applied: &Record) -> bool {
+        let Some((event, _)) = self.recording.trace().step_start(applied.step) else { return false };
+        let Some(received) = self.append_at(event) else { return false };
+        if self.check_unfinished_append(&received) {
             return true;
         }
-        let Received { node, leader, previous, reaches, sent, before, .. } = received;
-        let Some(own) = self.film.entry(node, index, before) else { return false };
-        let theirs = self.film.entry(leader, index, sent);
+        let ReceivedAppend { node, leader, prev_index, last_index, sent, before, .. } = received;
+        let Some(local) = self.recording.entry(node, index, before) else { return false };
+        let leader_entry = self.recording.entry(leader, index, sent);
         let applied = applied.event();
-        let is_own = own.command.map_or(applied.request().is_none(), |command| applied.is_about(command));
-        let known = index <= previous || index <= self.film.frame(node, before).commit_index;
-        if !is_own || known || theirs.is_some_and(|theirs| theirs.command == own.command) {
+        let is_local = local.command.map_or(applied.request().is_none(), |command| applied.is_about(command));
+        let is_verified = index <= prev_index || index <= self.recording.state(node, before).commit_index;
+        if !is_local
+            || is_verified
+            || leader_entry.is_some_and(|leader_entry| leader_entry.command == local.command)
+        {
             return false;
         }
-        let (section, text) = match theirs.filter(|_| index <= reaches) {
-            Some(theirs) => {
+        let (section, text) = match leader_entry.filter(|_| index <= last_index) {
+            Some(leader_entry) => {
                 let text = (
                     Topic::Log,
                     format!(
                         "{node} accepts {} from {leader} but keeps its conflicting {}",
-                        entry(index, theirs),
-                        entry(index, own)
+                        format_entry(index, leader_entry),
+                        format_entry(index, local)
                     ),
                 );
                 ("§5.3", text)
@@ -118,133 +132,149 @@ impl Slice<'_> {
                 let text = (
                     Topic::Commit,
                     format!(
-                        "{node} commits its own {}{}, which only verifies the log up to index {reaches}",
-                        entry(index, own),
-                        occasion(self.record(event))
+                        "{node} commits its own {}{}, which only verifies the log up to index {last_index}",
+                        format_entry(index, local),
+                        format_trigger(self.record(event))
                     ),
                 );
                 ("figure 2", text)
             }
         };
-        self.accuse_at(event, section, text);
+        self.blame_at(event, section, text);
         true
     }
 
-    /// The position of the last record before `place` that set the state of a node's state machine, and its index.
-    fn state_machine_before(&self, node: NodeId, place: usize) -> (usize, Index) {
-        let sets = |what| matches!(what, What::Applied | What::Restored | What::Started);
-        match self.records(0, place).rfind(|(_, record)| record.node == node && sets(record.what)) {
-            Some((place, record)) if record.what != What::Started => (place, record.event().log_index()),
-            start => (start.map_or(0, |(place, _)| place), 0),
+    /// The position of the last record before `pos` that changed a node's state machine, and the
+    /// applied index after it.
+    fn state_machine_before(&self, node: NodeId, pos: usize) -> (usize, Index) {
+        let sets_state =
+            |kind| matches!(kind, RecordKind::Applied | RecordKind::Restored | RecordKind::Started);
+        match self.records(0, pos).rfind(|(_, record)| record.node == node && sets_state(record.what)) {
+            Some((pos, record)) if record.what != RecordKind::Started => (pos, record.event().log_index()),
+            start => (start.map_or(0, |(pos, _)| pos), 0),
         }
     }
 
-    /// The first application in this life of a process, up to `place`, that does not follow the one before it.
-    fn out_of_order(&self, node: NodeId, place: usize) -> Option<usize> {
-        let start = self.last_record(node, What::Started, 0, place).unwrap_or(0);
-        let mut reached = 0;
-        for (place, record) in self.records(start, place + 1).filter(|(_, record)| record.node == node) {
-            if record.what == What::Applied && record.event().log_index() != reached + 1 {
-                return Some(place);
-            } else if matches!(record.what, What::Applied | What::Restored) {
-                reached = record.event().log_index();
+    /// The position of the first non-consecutive apply since the node last started, up to `pos`.
+    fn find_out_of_order_apply(&self, node: NodeId, pos: usize) -> Option<usize> {
+        let start = self.last_record(node, RecordKind::Started, 0, pos).unwrap_or(0);
+        let mut applied_index = 0;
+        for (pos, record) in self.records(start, pos + 1).filter(|(_, record)| record.node == node) {
+            if record.what == RecordKind::Applied && record.event().log_index() != applied_index + 1 {
+                return Some(pos);
+            } else if matches!(record.what, RecordKind::Applied | RecordKind::Restored) {
+                applied_index = record.event().log_index();
             }
         }
         None
     }
 
-    /// Explains why the entry that is applied at this position is not the next one.
-    fn applies_out_of_order(&mut self, place: usize) {
-        let Record { node, step, .. } = *self.record(place);
-        let index = self.record(place).event().log_index();
-        let (since, reached) = self.state_machine_before(node, place);
-        if index <= reached {
-            return self.applies_again(place, since, reached);
+    /// Explains why the entry applied at this trace position is not the next one in order.
+    fn explain_out_of_order_apply(&mut self, pos: usize) {
+        let Record { node, step, .. } = *self.record(pos);
+        let index = self.record(pos).event().log_index();
+        let (since, applied_index) = self.state_machine_before(node, pos);
+        if index <= applied_index {
+            return self.explain_reapply(pos, since, applied_index);
         }
-        let skipped = entries(reached + 1, index - 1);
+        let skipped = format_range(applied_index + 1, index - 1);
         let text =
             (Topic::Apply, format!("{node} applies entry {index} to a state machine that lacks {skipped}"));
         if let TraceEvent::Started { snapshot_index: snapshot @ 1.., .. } = self.record(since).event() {
-            self.tell_of(Priority::IRREGULAR_APPLY, place, "", text);
-            self.ask(Claim::Wrote(node, snapshot.into(), self.film.before(since)));
-            let text =
-                format!("{} but does not restore its snapshot at index {snapshot}", self.starts(since));
-            return self.accuse_at(since, "§7", (Topic::Start, text));
+            self.add_line(Priority::IRREGULAR_APPLY, pos, "", text);
+            self.enqueue(Claim::Wrote(node, snapshot.into(), self.recording.moment_before(since)));
+            let text = format!(
+                "{} but does not restore its snapshot at index {snapshot}",
+                self.describe_start(since)
+            );
+            return self.blame_at(since, "§7", (Topic::Start, text));
         }
-        if self.record(since).what != What::Applied {
-            self.restart(node, place);
+        if self.record(since).what != RecordKind::Applied {
+            self.add_restart(node, pos);
         }
         match self
-            .passes_over(node, reached, (since, place))
+            .find_skipping_step(node, applied_index, (since, pos))
             .filter(|earlier| self.record(*earlier).step != step)
         {
             Some(earlier) => {
-                self.tell_of(Priority::IRREGULAR_APPLY, place, "", text);
-                self.blame_skip(earlier, reached);
+                self.add_line(Priority::IRREGULAR_APPLY, pos, "", text);
+                self.blame_skip(earlier, applied_index);
             }
-            None => self.accuse_at(place, "figure 2", text),
+            None => self.blame_at(pos, "figure 2", text),
         }
     }
 
-    /// The start of the step, between two positions, after which a node's lastApplied first exceeded `reached`.
-    fn passes_over(&self, node: NodeId, reached: Index, (since, until): (usize, usize)) -> Option<usize> {
-        let film = self.film;
-        let ended = film.end_of(self.record(since).step, node);
-        let moment = film.reel(node).first(ended, |frame| frame.up && frame.last_applied > reached)?;
-        film.event(node, moment).map(|(place, _)| place).filter(|place| *place < until)
+    /// The start of the step, between two positions, after which a node's lastApplied first exceeded `applied_index`.
+    fn find_skipping_step(
+        &self,
+        node: NodeId,
+        applied_index: Index,
+        (since, until): (usize, usize),
+    ) -> Option<usize> {
+        let recording = self.recording;
+        let ended = recording.step_end(self.record(since).step, node);
+        let moment = recording
+            .history(node)
+            .first_where(ended, |state| state.up && state.last_applied > applied_index)?;
+        recording.step_event(node, moment).map(|(pos, _)| pos).filter(|pos| *pos < until)
     }
 
-    /// Blames the step that begins at this position for moving lastApplied past entries after `reached`.
-    fn blame_skip(&mut self, place: usize, reached: Index) {
-        let event = self.record(place);
-        let (node, moment) = (event.node, self.film.end_of(event.step, event.node));
-        let claimed = self.film.frame(node, moment).last_applied;
-        let skipped = match self.film.entry(node, claimed, moment).filter(|_| claimed == reached + 1) {
-            Some(held) => named(claimed, held),
-            None => entries(reached + 1, claimed),
-        };
-        let text =
-            format!("{node} advances lastApplied to {claimed}{} without applying {skipped}", occasion(event));
-        self.accuse_at(place, "figure 2", (Topic::Start, text));
+    /// Blames the step that begins at this position for moving lastApplied past entries after `applied_index`.
+    fn blame_skip(&mut self, pos: usize, applied_index: Index) {
+        let event = self.record(pos);
+        let (node, moment) = (event.node, self.recording.step_end(event.step, event.node));
+        let claimed = self.recording.state(node, moment).last_applied;
+        let skipped =
+            match self.recording.entry(node, claimed, moment).filter(|_| claimed == applied_index + 1) {
+                Some(entry) => format_full_entry(claimed, entry),
+                None => format_range(applied_index + 1, claimed),
+            };
+        let text = format!(
+            "{node} advances lastApplied to {claimed}{} without applying {skipped}",
+            format_trigger(event)
+        );
+        self.blame_at(pos, "figure 2", (Topic::Start, text));
     }
 
-    /// Explains an application at `place` to a state machine that had reached a later index at `since`.
-    fn applies_again(&mut self, place: usize, since: usize, reached: Index) {
-        let (film, record) = (self.film, self.record(place));
+    /// Explains an apply at `pos` to a state machine that had already reached that index at `since`.
+    fn explain_reapply(&mut self, pos: usize, since: usize, applied_index: Index) {
+        let (recording, record) = (self.recording, self.record(pos));
         let (node, index) = (record.node, record.event().log_index());
         let text = format!(
-            "{node} applies entry {index} to a state machine that already has entries up to {reached}"
+            "{node} applies entry {index} to a state machine that already has entries up to {applied_index}"
         );
-        let ended = film.end_of(self.record(since).step, node);
-        let lagging = film.reel(node).first(ended, |frame| frame.last_applied < reached);
+        let ended = recording.step_end(self.record(since).step, node);
+        let lagging = recording.history(node).first_where(ended, |state| state.last_applied < applied_index);
         // The bug is where lastApplied fell behind the state machine, if an earlier step shows that.
-        match lagging.filter(|moment| film.event(node, *moment).is_some_and(|(_, it)| it.step < record.step))
-        {
-            Some(moment) if film.frame(node, moment).last_applied + 1 == index => {
-                self.tell_of(Priority::IRREGULAR_APPLY, place, "", (Topic::Apply, text));
+        match lagging.filter(|moment| {
+            recording.step_event(node, *moment).is_some_and(|(_, event)| event.step < record.step)
+        }) {
+            Some(moment) if recording.state(node, moment).last_applied + 1 == index => {
+                self.add_line(Priority::IRREGULAR_APPLY, pos, "", (Topic::Apply, text));
                 let text = format!(
-                    "{node} has lastApplied {}{}, although its state machine is at index {reached}",
+                    "{node} has lastApplied {}{}, although its state machine is at index {applied_index}",
                     index - 1,
-                    self.trigger(node, moment)
+                    self.describe_trigger(node, moment)
                 );
-                self.accuse(node, moment, "figure 2", text);
+                self.blame_step(node, moment, "figure 2", text);
             }
-            _ => self.accuse_at(place, "figure 2", (Topic::Apply, text)),
+            _ => self.blame_at(pos, "figure 2", (Topic::Apply, text)),
         }
     }
 
-    /// A step that ended the run may be incomplete. The whole trace counts then.
-    pub(super) fn end_of_trace(&self, until: Moment) -> usize {
-        let last = self.film.moments().len().saturating_sub(1);
+    /// A step that ended the run may be incomplete, so at the last moment the whole trace must be
+    /// searched. Returns `usize::MAX` then, and 0 otherwise.
+    pub(super) fn trace_limit(&self, until: Moment) -> usize {
+        let last = self.recording.moments().len().saturating_sub(1);
         if until >= last { usize::MAX } else { 0 }
     }
 
     /// The entries of all nodes at an index, as text. Used when nothing else is known.
-    pub(super) fn who_holds(&self, index: Index, moment: Moment) -> String {
-        let of = |node: NodeId| {
-            let held = self.film.entry(node, index, moment);
-            held.map(|held| format!("{} on {node}", named(index, held)))
+    pub(super) fn describe_entries_at(&self, index: Index, moment: Moment) -> String {
+        let describe = |node: NodeId| {
+            let entry = self.recording.entry(node, index, moment);
+            entry.map(|entry| format!("{} on {node}", format_full_entry(index, entry)))
         };
-        list(self.all().filter_map(of))
+        join_list(self.node_ids().filter_map(describe))
     }
 }

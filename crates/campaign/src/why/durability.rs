@@ -3,54 +3,55 @@
 //! A step may reply, apply or announce a commit and only then wait for its fsync. The node's state at the end of that
 //! step looks right, or is never seen, so the order of the records in the trace decides.
 
-use crate::recording::tape::sends;
-use crate::why::format::message;
+use crate::recording::indexed_trace::sends;
+use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::format::format_message;
 use crate::why::priority::Priority;
-use crate::why::quorums::Quorum;
-use crate::why::slice::{Claim, Slice, Topic};
+use crate::why::quorums::QuorumKind;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Role;
 use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{At, Command, Index};
-use whitewater_sim::trace::{DiskState, Record, What};
+use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
-/// The statement that names the entry, with its index and the command whose client got a reply.
+/// Finds the entry that the evidence is about: where it was relied on, its index, and the command
+/// whose client got a reply.
 #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements name the entry")]
-fn relied_on(evidence: &[Evidence]) -> Option<(At, Index, Option<Command>)> {
-    evidence.iter().find_map(|one| match one.says {
-        Statement::AnsweredAsOf { command, index } => Some((one.at, index, Some(command))),
+fn committed_entry_in(evidence: &[Evidence]) -> Option<(At, Index, Option<Command>)> {
+    evidence.iter().find_map(|item| match item.says {
+        Statement::AnsweredAsOf { command, index } => Some((item.at, index, Some(command))),
         Statement::AcknowledgedMembers { .. } => {
-            Some((one.at, evidence.iter().find_map(|other| other.says.index())?, None))
+            Some((item.at, evidence.iter().find_map(|other| other.says.index())?, None))
         }
         Statement::Committed { index }
         | Statement::CommittedDurably { index }
-        | Statement::WasCommitted { index } => Some((one.at, index, None)),
+        | Statement::WasCommitted { index } => Some((item.at, index, None)),
         _ => None,
     })
 }
 
-impl Slice<'_> {
-    pub(super) fn not_durable(&mut self, finding: &Finding, evidence: &[Evidence]) {
-        let Some((at, index, command)) = relied_on(evidence) else { return };
-        let moment = self.film.end_of(at.step, at.node);
-        command.into_iter().for_each(|command| self.ask(Claim::Answered(command)));
-        evidence.iter().for_each(|one| self.too_few_disks(finding, one));
-        if self.contest(at.node, index, moment).is_some() {
-            self.ask(Claim::Committed(at.node, index, moment));
-            let now = self.film.end_of(finding.at.step, finding.at.node);
-            self.all().for_each(|node| self.also_lost(node, now));
+impl Explainer<'_> {
+    pub(super) fn explain_not_durable(&mut self, finding: &Finding, evidence: &[Evidence]) {
+        let Some((at, index, command)) = committed_entry_in(evidence) else { return };
+        let moment = self.recording.step_end(at.step, at.node);
+        command.into_iter().for_each(|command| self.enqueue(Claim::Answered(command)));
+        evidence.iter().for_each(|item| self.report_durable_count(finding, item));
+        if self.set_contested(at.node, index, moment).is_some() {
+            self.enqueue(Claim::Committed(at.node, index, moment));
+            let now = self.recording.step_end(finding.at.step, finding.at.node);
+            self.node_ids().for_each(|node| self.enqueue_if_lost(node, now));
         }
-        self.work();
-        self.losing_fault(finding.at, index);
+        self.explain_claims();
+        self.report_losing_fault(finding.at, index);
         if !self.has_blame() {
-            self.premature_effect(at, index, command);
+            self.check_premature_commit(at, index, command);
         }
     }
 
-    /// Adds how many disks have the entry at the time of the finding.
-    fn too_few_disks(&mut self, finding: &Finding, one: &Evidence) {
+    /// Adds a line with the number of disks that have the entry when the violation is detected.
+    fn report_durable_count(&mut self, finding: &Finding, item: &Evidence) {
         let (Statement::DurableOn { index, disks, nodes }
-        | Statement::DiskReplaced { index, disks, nodes, .. }) = one.says
+        | Statement::DiskReplaced { index, disks, nodes, .. }) = item.says
         else {
             return;
         };
@@ -58,69 +59,78 @@ impl Slice<'_> {
         let last = self
             .records(0, usize::MAX)
             .rfind(|(_, record)| record.node == at.node && record.time <= at.time && record.step <= at.step);
-        if let Some((place, _)) = last {
+        if let Some((pos, _)) = last {
             let text = format!("entry {index} is durable on {disks} of {nodes} voters");
-            self.tell_of(Priority::SYMPTOM, place, "", (Topic::End, text));
+            self.add_line(Priority::SYMPTOM, pos, "", (Topic::End, text));
         }
     }
 
     /// Adds the crash or wipe at which the entry was found missing, unless it has a line.
-    fn losing_fault(&mut self, at: At, index: Index) {
-        let is_fault = |record: &Record| matches!(record.what, What::Crashed | What::Disk(DiskState::Wiped));
+    fn report_losing_fault(&mut self, at: At, index: Index) {
+        let is_fault =
+            |record: &Record| matches!(record.what, RecordKind::Crashed | RecordKind::Disk(DiskState::Wiped));
         let fault = self
             .records(0, usize::MAX)
-            .rfind(|(_, it)| (it.node, it.time) == (at.node, at.time) && is_fault(it));
-        match fault
-            .filter(|(place, _)| self.told.iter().all(|it| it.place != *place || it.topic == Topic::End))
-        {
-            Some((place, record)) if record.what == What::Crashed => {
-                self.crash(Priority::DISK_LOSS, place, None)
+            .rfind(|(_, record)| (record.node, record.time) == (at.node, at.time) && is_fault(record));
+        match fault.filter(|(pos, _)| {
+            self.lines.iter().all(|ranked| ranked.pos != *pos || ranked.topic == Topic::End)
+        }) {
+            Some((pos, record)) if record.what == RecordKind::Crashed => {
+                self.add_crash(Priority::DISK_LOSS, pos, None)
             }
-            Some((place, _)) => _ = self.disk_loss(at.node, place, place + 1, &format!("entry {index}")),
+            Some((pos, _)) => _ = self.report_disk_wipe(at.node, pos, pos + 1, &format!("entry {index}")),
             None => {}
         }
     }
 
     /// Checks the copies that a leader could count when it first relied on the commit of `index` in this step.
-    fn premature_effect(&mut self, at: At, index: Index, command: Option<Command>) {
-        let (film, node) = (self.film, at.node);
-        let Some((began, _)) = film.tape().event(at.step) else { return };
-        let Some((place, effect)) = self.first_effect(at.step, index, command) else { return };
-        let frame = film.frame(node, film.before(began));
-        // A single voter can elect itself in the same step. Other nodes rely on what a leader has told them.
-        let is_alone = self.is_quorum(Quorum::Election, frame.members, node.bit());
-        if frame.role != Role::Leader && !is_alone {
+    fn check_premature_commit(&mut self, at: At, index: Index, command: Option<Command>) {
+        let (recording, node) = (self.recording, at.node);
+        let Some((step_start, _)) = recording.trace().step_start(at.step) else { return };
+        let Some((pos, effect)) = self.first_effect(at.step, index, command) else { return };
+        let state = recording.state(node, recording.moment_before(step_start));
+        // A single voter can elect itself in the same step. Other non-leaders only follow the leader.
+        let is_alone = self.is_quorum(QuorumKind::Election, state.members, node.bit());
+        if state.role != Role::Leader && !is_alone {
             return;
         }
-        let acks = self.acknowledged_before(node, frame.term, place);
+        let acks = self.acks_before(node, state.term, pos);
         let acks: Vec<_> = acks.into_iter().filter(|ack| ack.index >= index).collect();
-        let log = film.reel(node).memory.whole(film.before(began));
-        acks.iter().for_each(|ack| self.backed(node, index, &log, *ack));
-        let others = acks.iter().fold(0, |set, ack| set | ack.by.bit());
-        let stored = film.stored(node, index, self.landed(node, place));
+        let log = recording.history(node).memory.entries_at(recording.moment_before(step_start));
+        acks.iter().for_each(|ack| self.check_ack(node, index, &log, *ack));
+        let others = acks.iter().fold(0, |set, ack| set | ack.peer.bit());
+        let stored = recording.stored_entry(node, index, self.disk_moment_at(node, pos));
         let is_durable =
-            stored.is_some() && log.get(index as usize - 1).is_none_or(|held| stored == Some(*held));
+            stored.is_some() && log.get(index as usize - 1).is_none_or(|entry| stored == Some(*entry));
         let copies = others | if is_durable { node.bit() } else { 0 };
-        let moment = film.end_of(at.step, node);
-        let members = self.committed_in(node, index, moment, copies);
+        let moment = recording.step_end(at.step, node);
+        let members = self.commit_config(node, index, moment, copies);
         let is_count_known =
-            is_alone || self.tells_acknowledgements() || !self.has_heard(node, film.after(place));
-        if !is_count_known || self.is_quorum(Quorum::Commit, members, copies) {
+            is_alone || self.has_ack_data() || !self.may_have_received_ack(node, recording.moment_after(pos));
+        if !is_count_known || self.is_quorum(QuorumKind::Commit, members, copies) {
             return;
         }
         // The blamed line replaces one that only states the effect.
-        self.told.retain(|told| told.line.text != effect.1);
-        if self.is_quorum(Quorum::Commit, members, copies | node.bit()) {
-            let syncs =
-                film.tape().of_step(at.step).any(|(later, it)| later > place && it.what == What::Syncing);
+        self.lines.retain(|ranked| ranked.line.text != effect.1);
+        if self.is_quorum(QuorumKind::Commit, members, copies | node.bit()) {
+            let syncs = recording
+                .trace()
+                .step_records(at.step)
+                .any(|(later, record)| later > pos && record.what == RecordKind::Syncing);
             let fsync = if syncs { "; its fsync comes afterwards" } else { "" };
             let (topic, text) = effect;
-            self.write_during_fsync(began, index);
+            self.report_write_during_fsync(step_start, index);
             let text = format!("{text} before its own copy of that entry is durable{fsync}");
-            self.accuse_at(place, "thesis §10.2.1", (topic, text));
+            self.blame_at(pos, "thesis §10.2.1", (topic, text));
         } else {
-            let tally = self.tally(Quorum::Commit, "replicas", (node, moment), members, others | node.bit());
-            self.accuse_at(place, "§5.3", (effect.0, format!("{} {tally}", effect.1)));
+            let tally = self.describe_tally(
+                QuorumKind::Commit,
+                "replicas",
+                (node, moment),
+                members,
+                others | node.bit(),
+            );
+            self.blame_at(pos, "§5.3", (effect.0, format!("{} {tally}", effect.1)));
         }
     }
 
@@ -131,19 +141,27 @@ impl Slice<'_> {
         index: Index,
         command: Option<Command>,
     ) -> Option<(usize, (Topic, String))> {
-        let find =
-            |is: &dyn Fn(&Record) -> bool| self.film.tape().of_step(step).find(|(_, record)| is(record));
+        let find = |predicate: &dyn Fn(&Record) -> bool| {
+            self.recording.trace().step_records(step).find(|(_, record)| predicate(record))
+        };
         if let Some(command) = command {
-            let (place, reply) = find(&|it| it.what == What::Replied && it.event().is_about(command))?;
-            let text =
-                format!("{} replies to {command}{} at index {index}", reply.node, self.operation(command));
-            return Some((place, (Topic::Other, text)));
+            let (pos, reply) =
+                find(&|record| record.what == RecordKind::Replied && record.event().is_about(command))?;
+            let text = format!(
+                "{} replies to {command}{} at index {index}",
+                reply.node,
+                self.describe_operation(command)
+            );
+            return Some((pos, (Topic::Other, text)));
         }
-        if let Some((place, it)) = find(&|it| it.what == What::Applied && it.event().log_index() == index) {
-            return Some((place, (Topic::Apply, format!("{} applies entry {index}", it.node))));
+        if let Some((pos, record)) =
+            find(&|record| record.what == RecordKind::Applied && record.event().log_index() == index)
+        {
+            return Some((pos, (Topic::Apply, format!("{} applies entry {index}", record.node))));
         }
-        let (place, sent) = find(&|it| sends(it, "AppendEntries") || sends(it, "Heartbeat"))?;
-        let text = format!("{} announces the commit of entry {index} in its {}", sent.node, message(sent));
-        Some((place, (Topic::Commit, text)))
+        let (pos, sent) = find(&|record| sends(record, "AppendEntries") || sends(record, "Heartbeat"))?;
+        let text =
+            format!("{} announces the commit of entry {index} in its {}", sent.node, format_message(sent));
+        Some((pos, (Topic::Commit, text)))
     }
 }

@@ -2,16 +2,16 @@
 //! of them could vote for it (§5.4.1). A node votes once in a term, even if it restarts.
 
 use crate::recording::Moment;
-use crate::recording::tape::left;
-use crate::why::format::{end, entry as describe, list, members, occasion, whom};
+use crate::recording::indexed_trace::sent_kind;
+use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::format::{candidate_name, format_entry, format_log_end, format_trigger, join_list, nodes_in};
 use crate::why::priority::Priority;
-use crate::why::quorums::Quorum;
-use crate::why::slice::{Claim, Slice, Topic};
+use crate::why::quorums::QuorumKind;
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId, Term};
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
 /// For each node and term, the candidates that it voted for, each with the position in the trace where the vote was
 /// sent.
@@ -19,217 +19,235 @@ pub(super) type Votes = BTreeMap<(NodeId, Term), Vec<(NodeId, usize)>>;
 
 /// The replies that a candidate received before it became leader.
 #[derive(Debug, Default)]
-struct Ballot {
+struct VoteReplies {
     /// The nodes that granted their vote in this term, with the position of the first such reply.
     granted: Vec<(NodeId, usize)>,
     /// All other replies, as text.
-    odd: Vec<String>,
+    invalid: Vec<String>,
     /// Whether a reply does not say if it grants the vote.
     has_unreported: bool,
 }
 
-impl Slice<'_> {
-    pub(super) fn led(&mut self, node: NodeId, term: Term) {
-        let leads = |frame: &crate::recording::reel::Frame| frame.role == Role::Leader && frame.term == term;
-        let Some(moment) = self.film.reel(node).first(0, leads) else { return };
-        let ballot = self.ballot(node, term, moment);
-        let voters = ballot.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
-        let told = self.tells_votes(moment) && !ballot.has_unreported;
-        let without = self.without(node, moment);
-        let members = self.decided_in(Quorum::Election, node, moment, voters);
-        let tally = self.tally(Quorum::Election, "votes", (node, moment), members, voters);
-        self.counted_in(Quorum::Election, node, moment, members, voters);
-        self.candidacy(node, term);
-        if (told || self.at_once(node, term, moment)) && !self.is_quorum(Quorum::Election, members, voters) {
-            let odd = if ballot.odd.is_empty() {
+impl Explainer<'_> {
+    pub(super) fn explain_election(&mut self, node: NodeId, term: Term) {
+        let is_leader = |state: &crate::recording::node_history::NodeState| {
+            state.role == Role::Leader && state.term == term
+        };
+        let Some(moment) = self.recording.history(node).first_where(0, is_leader) else { return };
+        let replies = self.vote_replies(node, term, moment);
+        let voters = replies.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
+        let votes_known = self.reports_votes(moment) && !replies.has_unreported;
+        let missing = self.missing_entry_note(node, moment);
+        let members = self.deciding_config(QuorumKind::Election, node, moment, voters);
+        let tally = self.describe_tally(QuorumKind::Election, "votes", (node, moment), members, voters);
+        self.explain_quorum_config(QuorumKind::Election, node, moment, members, voters);
+        self.explain_candidacy(node, term);
+        if (votes_known || self.is_elected_instantly(node, term, moment))
+            && !self.is_quorum(QuorumKind::Election, members, voters)
+        {
+            let invalid = if replies.invalid.is_empty() {
                 String::new()
             } else {
-                format!(", after receiving {}", list(&ballot.odd))
+                format!(", after receiving {}", join_list(&replies.invalid))
             };
             let text =
-                (Topic::Election, format!("{node} becomes leader of term {term} {tally}{odd}{without}"));
-            self.accuse(node, moment, "§5.2", text);
+                (Topic::Election, format!("{node} becomes leader of term {term} {tally}{invalid}{missing}"));
+            self.blame_step(node, moment, "§5.2", text);
         } else {
-            let votes = if told { format!(" {tally}") } else { String::new() };
-            let text = (Topic::Election, format!("{node} becomes leader of term {term}{votes}{without}"));
-            self.tell(
+            let votes = if votes_known { format!(" {tally}") } else { String::new() };
+            let text = (Topic::Election, format!("{node} becomes leader of term {term}{votes}{missing}"));
+            self.add_step_line(
                 Priority::ELECTION,
                 node,
                 moment,
-                if without.is_empty() { "§5.2" } else { "§5.4.1" },
+                if missing.is_empty() { "§5.2" } else { "§5.4.1" },
                 text,
             );
         }
-        for (voter, place) in ballot.granted {
-            self.weigh_logs(node, voter, term, place);
-            self.ask(Claim::Voted(voter, term));
+        for (voter, pos) in replies.granted {
+            self.check_vote_up_to_date(node, voter, term, pos);
+            self.enqueue(Claim::Voted(voter, term));
         }
-        self.ask(Claim::Voted(node, term));
-        self.ask_for_last(node, term, moment);
+        self.enqueue(Claim::Voted(node, term));
+        self.enqueue_last_entry(node, term, moment);
     }
 
     /// The replies since the node became a candidate for the last time, or since its term began.
-    fn ballot(&self, node: NodeId, term: Term, moment: Moment) -> Ballot {
-        let asks = |frame: &crate::recording::reel::Frame| frame.up && frame.term == term;
-        let since = self.film.reel(node).since(moment, asks).unwrap_or(moment);
-        let from = self.film.noted(since.saturating_sub(1));
-        let mut ballot = Ballot::default();
-        for (place, record) in self.records(from, self.film.noted(moment)) {
-            if record.node != node || record.what != What::Received(Kind::RequestVoteReply) {
+    fn vote_replies(&self, node: NodeId, term: Term, moment: Moment) -> VoteReplies {
+        let is_in_term = |state: &crate::recording::node_history::NodeState| state.up && state.term == term;
+        let since = self.recording.history(node).true_since(moment, is_in_term).unwrap_or(moment);
+        let from = self.recording.trace_len(since.saturating_sub(1));
+        let mut replies = VoteReplies::default();
+        for (pos, record) in self.records(from, self.recording.trace_len(moment)) {
+            if record.node != node || record.what != RecordKind::Received(Kind::RequestVoteReply) {
                 continue;
             }
-            let (peer, of) = (record.peer, Term::from(record.term));
-            let again = ballot.granted.iter().any(|(voter, _)| *voter == peer);
+            let (peer, reply_term) = (record.peer, Term::from(record.term));
+            let is_duplicate = replies.granted.iter().any(|(voter, _)| *voter == peer);
             let Some(granted) = record.granted() else {
-                ballot.has_unreported = true;
+                replies.has_unreported = true;
                 continue;
             };
-            match (granted, of == term) {
-                (true, true) if again => ballot.odd.push(format!("{peer}'s vote twice")),
-                (true, true) => ballot.granted.push((peer, place)),
-                (true, false) => ballot.odd.push(format!("{peer}'s vote from term {of}")),
-                (false, _) => ballot.odd.push(format!("a rejection from {peer}")),
+            match (granted, reply_term == term) {
+                (true, true) if is_duplicate => replies.invalid.push(format!("{peer}'s vote twice")),
+                (true, true) => replies.granted.push((peer, pos)),
+                (true, false) => replies.invalid.push(format!("{peer}'s vote from term {reply_term}")),
+                (false, _) => replies.invalid.push(format!("a rejection from {peer}")),
             }
         }
-        ballot
+        replies
     }
 
     /// Returns true if any granted vote is in the trace up to this moment. Some systems do not report votes.
-    fn tells_votes(&self, moment: Moment) -> bool {
-        let granted = |record: &Record| record.what == What::Received(Kind::RequestVoteReply);
-        self.film.nodes() == 1 || self.records(0, self.film.noted(moment)).any(|(_, record)| granted(record))
+    fn reports_votes(&self, moment: Moment) -> bool {
+        let is_reply = |record: &Record| record.what == RecordKind::Received(Kind::RequestVoteReply);
+        self.recording.nodes() == 1
+            || self.records(0, self.recording.trace_len(moment)).any(|(_, record)| is_reply(record))
     }
 
     /// Returns true if a node became leader in the same step in which its term began. It cannot have received any vote
     /// then.
-    fn at_once(&self, node: NodeId, term: Term, moment: Moment) -> bool {
-        let timeout =
-            self.film.event(node, moment).is_some_and(|(_, event)| event.what == What::ElectionTimeout);
-        timeout && self.film.frame(node, moment.saturating_sub(1)).term < term
+    fn is_elected_instantly(&self, node: NodeId, term: Term, moment: Moment) -> bool {
+        let timeout = self
+            .recording
+            .step_event(node, moment)
+            .is_some_and(|(_, event)| event.what == RecordKind::ElectionTimeout);
+        timeout && self.recording.state(node, moment.saturating_sub(1)).term < term
     }
 
-    /// Text that says that a new leader lacks the contested entry.
-    fn without(&self, node: NodeId, moment: Moment) -> String {
+    /// A phrase saying that a new leader lacks the contested entry. Empty if that does not apply.
+    fn missing_entry_note(&self, node: NodeId, moment: Moment) -> String {
         let Some((index, entry)) = self.contested.filter(|_| self.was_committed(moment)) else {
             return String::new();
         };
-        match self.film.entry(node, index, moment) {
-            Some(held) if held == entry => String::new(),
-            _ if self.film.frame(node, moment).term < entry.term => String::new(),
-            Some(_) | None => format!(" without committed {}", describe(index, entry)),
+        match self.recording.entry(node, index, moment) {
+            Some(local) if local == entry => String::new(),
+            _ if self.recording.state(node, moment).term < entry.term => String::new(),
+            Some(_) | None => format!(" without committed {}", format_entry(index, entry)),
         }
     }
 
     /// Returns true if any node had the contested entry committed before this moment.
     fn was_committed(&self, moment: Moment) -> bool {
         let Some((index, entry)) = self.contested else { return false };
-        let held = |node: NodeId| {
-            let frames = self.film.reel(node).frames.iter().take_while(|(from, _)| *from < moment);
-            let mut far = frames.filter(|(_, frame)| frame.commit_index >= index);
-            far.any(|(from, _)| self.film.entry(node, index, *from) == Some(entry))
+        let has_committed = |node: NodeId| {
+            let states = self.recording.history(node).frames.iter().take_while(|(from, _)| *from < moment);
+            let mut committed = states.filter(|(_, state)| state.commit_index >= index);
+            committed.any(|(from, _)| self.recording.entry(node, index, *from) == Some(entry))
         };
-        self.all().any(held)
+        self.node_ids().any(has_committed)
     }
 
     /// The moment at which a leader had sent its requests for votes.
-    fn asked_at(&self, node: NodeId, moment: Moment) -> Option<Moment> {
-        let term = self.film.frame(node, moment).term;
-        let asks = |record: &Record| {
-            let kind = left(record.what).map(|(kind, _)| kind);
+    fn vote_request_moment(&self, node: NodeId, moment: Moment) -> Option<Moment> {
+        let term = self.recording.state(node, moment).term;
+        let is_request = |record: &Record| {
+            let kind = sent_kind(record.what).map(|(kind, _)| kind);
             record.node == node && kind == Some(Kind::RequestVote) && Term::from(record.term) == term
         };
-        let (_, record) = self.records(0, self.film.noted(moment)).find(|(_, record)| asks(record))?;
-        Some(self.film.end_of(record.step, node))
+        let (_, record) =
+            self.records(0, self.recording.trace_len(moment)).find(|(_, record)| is_request(record))?;
+        Some(self.recording.step_end(record.step, node))
     }
 
     /// A node may only vote for a candidate whose log is at least as up-to-date as its own (§5.4.1). Of the logs before
     /// and after the step, this uses the ones that favour the voter.
-    fn weigh_logs(&mut self, node: NodeId, voter: NodeId, term: Term, reply: usize) {
-        let same = |record: &Record| {
-            let kind = left(record.what).map(|(kind, _)| kind);
+    fn check_vote_up_to_date(&mut self, node: NodeId, voter: NodeId, term: Term, reply: usize) {
+        let is_grant = |record: &Record| {
+            let kind = sent_kind(record.what).map(|(kind, _)| kind);
             (record.node, record.peer, kind) == (voter, node, Some(Kind::RequestVoteReply))
                 && (Term::from(record.term), record.granted()) == (term, Some(true))
         };
         // The node may have sent the same vote more than once.
-        let Some((_, first)) = self.records(0, reply).find(|(_, record)| same(record)) else { return };
-        let granted = self.film.end_of(first.step, voter);
-        let Some((asked, _)) = self.film.event(voter, granted) else { return };
-        let Some((candidate, sent)) = self.sent_at(asked).filter(|(from, _)| *from == node) else { return };
-        let (own_term, own) = self.around(voter, granted).into_iter().min().unwrap_or_default();
-        let (last_term, index) = self.around(candidate, sent).into_iter().max().unwrap_or_default();
-        if (own_term, own) > (last_term, index) {
-            let covered = self.film.frame(voter, granted).covered;
+        let Some((_, first)) = self.records(0, reply).find(|(_, record)| is_grant(record)) else { return };
+        let granted = self.recording.step_end(first.step, voter);
+        let Some((request, _)) = self.recording.step_event(voter, granted) else { return };
+        let Some((candidate, sent)) = self.send_moment(request).filter(|(from, _)| *from == node) else {
+            return;
+        };
+        let (voter_term, voter_index) =
+            self.last_log_ids(voter, granted).into_iter().min().unwrap_or_default();
+        let (last_term, index) = self.last_log_ids(candidate, sent).into_iter().max().unwrap_or_default();
+        if (voter_term, voter_index) > (last_term, index) {
+            let covered = self.recording.state(voter, granted).covered;
             let compacted =
-                if covered > 0 && covered == own { ", all compacted into a snapshot" } else { "" };
+                if covered > 0 && covered == voter_index { ", all compacted into a snapshot" } else { "" };
             let text = format!(
                 "{node} starts an election for term {term}{}; its log {}",
-                self.prompted(node, sent),
-                end((index, last_term))
+                self.election_trigger(node, sent),
+                format_log_end((index, last_term))
             );
-            self.tell(Priority::CANDIDATE_LOG, node, sent, "§5.2", (Topic::Vote, text));
+            self.add_step_line(Priority::CANDIDATE_LOG, node, sent, "§5.2", (Topic::Vote, text));
             let text = (
                 Topic::Vote,
                 format!(
                     "{voter} votes for {node}, although its own log is more up-to-date: it {}{compacted}",
-                    end((own, own_term))
+                    format_log_end((voter_index, voter_term))
                 ),
             );
-            self.accuse(voter, granted, "§5.4.1", text);
+            self.blame_step(voter, granted, "§5.4.1", text);
         }
     }
 
     /// The message that made a node start an election, such as a TimeoutNow. Empty if it simply timed out.
-    fn prompted(&self, node: NodeId, moment: Moment) -> String {
-        let event =
-            self.film.event(node, moment).filter(|(_, event)| matches!(event.what, What::Received(_)));
-        event.map_or_else(String::new, |(_, event)| occasion(event))
+    fn election_trigger(&self, node: NodeId, moment: Moment) -> String {
+        let event = self
+            .recording
+            .step_event(node, moment)
+            .filter(|(_, event)| matches!(event.what, RecordKind::Received(_)));
+        event.map_or_else(String::new, |(_, event)| format_trigger(event))
     }
 
     /// The term and index of a node's last entry, before and after the step that ended at this moment.
-    pub(super) fn around(&self, node: NodeId, moment: Moment) -> [(Term, Index); 2] {
+    pub(super) fn last_log_ids(&self, node: NodeId, moment: Moment) -> [(Term, Index); 2] {
         [moment.saturating_sub(1), moment].map(|moment| {
-            let (index, term) = self.film.last(node, moment);
+            let (index, term) = self.recording.last_log_id(node, moment);
             (term, index)
         })
     }
 
-    /// Explains the last entry of a leader, if it made the leader's log more up-to-date, or an entry that it holds in
-    /// place of the contested one.
-    fn ask_for_last(&mut self, node: NodeId, term: Term, moment: Moment) {
+    /// Enqueues claims about a leader's last entry, if it made the leader's log more up-to-date, and
+    /// about what the leader has instead of the contested entry.
+    fn enqueue_last_entry(&mut self, node: NodeId, term: Term, moment: Moment) {
         let Some((index, entry)) = self.contested else { return };
-        let held = self.film.entry(node, index, moment);
-        let asked = self.asked_at(node, moment).unwrap_or(moment);
-        let (last, last_term) = self.film.last(node, asked);
-        if held != Some(entry) && last_term > entry.term && last != index {
-            self.ask(Claim::Holds(node, last, asked));
+        let local = self.recording.entry(node, index, moment);
+        let requested = self.vote_request_moment(node, moment).unwrap_or(moment);
+        let (last, last_term) = self.recording.last_log_id(node, requested);
+        if local != Some(entry) && last_term > entry.term && last != index {
+            self.enqueue(Claim::Holds(node, last, requested));
         }
-        if held.is_some_and(|held| held != entry && held.term < term) {
-            self.ask(Claim::Holds(node, index, moment));
-        } else if held.is_none() {
-            self.ask(Claim::Lost(node, index, 0));
+        if local.is_some_and(|local| local != entry && local.term < term) {
+            self.enqueue(Claim::Holds(node, index, moment));
+        } else if local.is_none() {
+            self.enqueue(Claim::Lost(node, index, 0));
         }
     }
 
     /// Explains a vote that the step ending at `until` erased from the disk.
-    pub(super) fn withdrawn_vote(&mut self, voter: NodeId, term: Term, until: Moment) {
-        let Some(&(candidate, place)) = self.votes(voter, term).first() else { return };
-        let text = format!("{voter} votes for {} in term {term}", whom(voter, candidate));
-        self.tell_of(Priority::EARLIER_VOTE, place, "§5.2", (Topic::Vote, text));
-        self.takes_back(voter, term, self.film.before(place), until);
+    pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until: Moment) {
+        let Some(&(candidate, pos)) = self.votes_cast(voter, term).first() else { return };
+        let text = format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
+        self.add_line(Priority::EARLIER_VOTE, pos, "§5.2", (Topic::Vote, text));
+        self.check_vote_cleared(voter, term, self.recording.moment_before(pos), until);
     }
 
-    pub(super) fn voted(&mut self, voter: NodeId, term: Term) {
-        let votes = self.votes(voter, term);
+    pub(super) fn explain_votes(&mut self, voter: NodeId, term: Term) {
+        let votes = self.votes_cast(voter, term);
         let Some((first, rest)) = votes.split_first() else { return };
         let mut before = *first;
         for vote in rest.iter().copied() {
-            let (candidate, place) = vote;
-            let votes = |candidate| format!("{voter} votes for {} in term {term}", whom(voter, candidate));
-            self.tell_of(Priority::EARLIER_VOTE, before.1, "§5.2", (Topic::Vote, votes(before.0)));
+            let (candidate, pos) = vote;
+            let describe_vote =
+                |candidate| format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
+            self.add_line(Priority::EARLIER_VOTE, before.1, "§5.2", (Topic::Vote, describe_vote(before.0)));
             // If a node forgot its vote, the bug is where it forgot, not where it voted again.
-            match self.forgot(voter, term, before, place) {
-                true => self.tell_of(Priority::LATER_VOTE, place, "§5.2", (Topic::Vote, votes(candidate))),
-                false => self.accuse_at(place, "§5.2", (Topic::Vote, votes(candidate) + ", its second vote")),
+            match self.check_lost_vote(voter, term, before, pos) {
+                true => {
+                    self.add_line(Priority::LATER_VOTE, pos, "§5.2", (Topic::Vote, describe_vote(candidate)))
+                }
+                false => {
+                    self.blame_at(pos, "§5.2", (Topic::Vote, describe_vote(candidate) + ", its second vote"))
+                }
             }
             before = vote;
         }
@@ -237,115 +255,125 @@ impl Slice<'_> {
 
     /// The candidates that a node voted for in a term, each with the position where the vote was sent. A vote for a
     /// node that already leads has no effect and does not count.
-    pub(super) fn votes(&self, voter: NodeId, term: Term) -> Vec<(NodeId, usize)> {
-        let mut votes = self.grants(|of| of == (voter, term)).remove(&(voter, term)).unwrap_or_default();
-        votes.retain(|(candidate, place)| {
-            let frame = self.film.frame(*candidate, self.film.before(*place));
-            frame.role != Role::Leader || frame.term != term
+    pub(super) fn votes_cast(&self, voter: NodeId, term: Term) -> Vec<(NodeId, usize)> {
+        let mut votes =
+            self.collect_votes(|key| key == (voter, term)).remove(&(voter, term)).unwrap_or_default();
+        votes.retain(|(candidate, pos)| {
+            let state = self.recording.state(*candidate, self.recording.moment_before(*pos));
+            state.role != Role::Leader || state.term != term
         });
         votes
     }
 
-    /// All votes of the wanted nodes and terms.
-    pub(super) fn grants(&self, wanted: impl Fn((NodeId, Term)) -> bool) -> Votes {
-        let mut all = Votes::new();
-        for (place, record) in self.records(0, usize::MAX) {
+    /// All votes cast, for the (node, term) pairs that pass the filter.
+    pub(super) fn collect_votes(&self, wanted: impl Fn((NodeId, Term)) -> bool) -> Votes {
+        let mut by_voter = Votes::new();
+        for (pos, record) in self.records(0, usize::MAX) {
             let (voter, term) = (record.node, Term::from(record.term));
             if !wanted((voter, term)) {
                 continue;
             }
-            let candidate = match left(record.what) {
+            let candidate = match sent_kind(record.what) {
                 Some((Kind::RequestVote, _)) => voter,
                 Some((Kind::RequestVoteReply, _)) if record.granted() == Some(true) => record.peer,
                 _ => continue,
             };
-            let votes = all.entry((voter, term)).or_default();
+            let votes = by_voter.entry((voter, term)).or_default();
             if votes.iter().all(|(other, _)| *other != candidate) {
-                votes.push((candidate, place));
+                votes.push((candidate, pos));
             }
         }
-        all
+        by_voter
     }
 
     /// Returns true if a node had lost its vote before this position of the trace, and explains how: it overwrote the
     /// vote with none, its term fell, or it crashed before the vote was stored.
-    fn forgot(&mut self, voter: NodeId, term: Term, vote: (NodeId, usize), second: usize) -> bool {
+    fn check_lost_vote(&mut self, voter: NodeId, term: Term, vote: (NodeId, usize), second: usize) -> bool {
         let (candidate, first) = vote;
-        let (from, to) = (self.film.before(first), self.film.after(second));
-        if self.disk_loss(voter, first, second, &format!("its vote in term {term}"))
-            || self.takes_back(voter, term, from, to)
-            || self.falls(voter, from, to)
+        let (from, to) = (self.recording.moment_before(first), self.recording.moment_after(second));
+        if self.report_disk_wipe(voter, first, second, &format!("its vote in term {term}"))
+            || self.check_vote_cleared(voter, term, from, to)
+            || self.check_term_decrease(voter, from, to)
         {
             return true;
         }
         let crash = self
             .records(first, second)
-            .find(|(_, record)| record.node == voter && record.what == What::Crashed);
+            .find(|(_, record)| record.node == voter && record.what == RecordKind::Crashed);
         let Some((crash, _)) = crash else { return false };
         let start = self
             .records(crash, second)
-            .find(|(_, record)| record.node == voter && record.what == What::Started);
-        let held = self.film.frame(voter, self.film.after(start.map_or(crash, |(place, _)| place)));
-        if held.stored_term == term && held.stored_vote == Some(candidate) || held.stored_term > term {
+            .find(|(_, record)| record.node == voter && record.what == RecordKind::Started);
+        let recovered =
+            self.recording.state(voter, self.recording.moment_after(start.map_or(crash, |(pos, _)| pos)));
+        if recovered.stored_term == term && recovered.stored_vote == Some(candidate)
+            || recovered.stored_term > term
+        {
             return false;
         }
-        self.crash(Priority::LOST_VOTE, crash, Some("the vote"));
-        let has_term = held.stored_term == term;
-        if let Some((start, _)) = start.filter(|_| has_term && held.stored_vote.is_none()) {
-            self.tell_of(
+        self.add_crash(Priority::LOST_VOTE, crash, Some("the vote"));
+        let has_term = recovered.stored_term == term;
+        if let Some((start, _)) = start.filter(|_| has_term && recovered.stored_vote.is_none()) {
+            self.add_line(
                 Priority::LOST_VOTE,
                 start,
                 "",
-                (Topic::Start, self.starts(start) + " with no vote on disk"),
+                (Topic::Start, self.describe_start(start) + " with no vote on disk"),
             );
         }
         // A candidate may request votes before its own is durable, as long as it does not count that vote.
-        let led = self.film.reel(voter).first(0, |frame| frame.role == Role::Leader && frame.term == term);
-        let is_reported = !self.film.evidence(Property::OneVoteATerm).is_empty();
-        let mattered = candidate != voter || led.is_some() || is_reported;
-        if !self.goes_on_after_failure(voter, first) && mattered {
-            let how = if has_term { "without persisting the vote" } else { "before persisting it" };
-            let text =
-                (Topic::Vote, format!("{voter} votes for {} in term {term} {how}", whom(voter, candidate)));
-            self.accuse_at(first, "figure 2", text);
+        let elected_at = self
+            .recording
+            .history(voter)
+            .first_where(0, |state| state.role == Role::Leader && state.term == term);
+        let is_reported = !self.recording.evidence(Property::OneVoteATerm).is_empty();
+        let mattered = candidate != voter || elected_at.is_some() || is_reported;
+        if !self.check_ignored_disk_error(voter, first) && mattered {
+            let detail = if has_term { "without persisting the vote" } else { "before persisting it" };
+            let text = (
+                Topic::Vote,
+                format!("{voter} votes for {} in term {term} {detail}", candidate_name(voter, candidate)),
+            );
+            self.blame_at(first, "figure 2", text);
         }
         true
     }
 
     /// Returns true if a node replaced its stored vote by none within the same term.
-    fn takes_back(&mut self, voter: NodeId, term: Term, from: Moment, to: Moment) -> bool {
-        let film = self.film;
-        let frames = film.reel(voter).frames.iter().filter(|(moment, _)| (from..=to).contains(moment));
-        let mut before = film.frame(voter, from);
-        for (moment, frame) in frames {
-            let same = (before.stored_term, frame.stored_term) == (term, term);
-            if let Some(vote) = before.stored_vote.filter(|_| same && frame.stored_vote.is_none()) {
-                let event = film.event(voter, *moment);
-                if event.is_some_and(|(place, it)| {
-                    it.what != What::ElectionTimeout && self.erased_vote(place, term)
+    fn check_vote_cleared(&mut self, voter: NodeId, term: Term, from: Moment, to: Moment) -> bool {
+        let recording = self.recording;
+        let states =
+            recording.history(voter).frames.iter().filter(|(moment, _)| (from..=to).contains(moment));
+        let mut before = recording.state(voter, from);
+        for (moment, state) in states {
+            let same_term = (before.stored_term, state.stored_term) == (term, term);
+            if let Some(vote) = before.stored_vote.filter(|_| same_term && state.stored_vote.is_none()) {
+                let event = recording.step_event(voter, *moment);
+                if event.is_some_and(|(pos, record)| {
+                    record.what != RecordKind::ElectionTimeout && self.check_vote_erased(pos, term)
                 }) {
                     return true;
                 }
-                let at = event.map_or_else(String::new, |(_, record)| occasion(record));
+                let trigger = event.map_or_else(String::new, |(_, record)| format_trigger(record));
                 let text = format!(
-                    "{voter} clears its vote for {}{at}, although it stays in term {term}",
-                    whom(voter, vote)
+                    "{voter} clears its vote for {}{trigger}, although it stays in term {term}",
+                    candidate_name(voter, vote)
                 );
-                self.accuse(voter, *moment, "§5.2", text);
+                self.blame_step(voter, *moment, "§5.2", text);
                 return true;
             }
-            before = *frame;
+            before = *state;
         }
         false
     }
 
     /// The nodes that are up and lead at a moment, with their terms.
     pub(super) fn leaders(&self, moment: Moment) -> Vec<(NodeId, Term)> {
-        let all = members((1 << self.film.nodes()) - 1);
-        let frames = all.map(|node| (node, self.film.frame(node, moment)));
-        frames
-            .filter(|(_, frame)| frame.up && frame.role == Role::Leader)
-            .map(|(node, frame)| (node, frame.term))
+        let nodes = nodes_in((1 << self.recording.nodes()) - 1);
+        let states = nodes.map(|node| (node, self.recording.state(node, moment)));
+        states
+            .filter(|(_, state)| state.up && state.role == Role::Leader)
+            .map(|(node, state)| (node, state.term))
             .collect()
     }
 }

@@ -2,179 +2,217 @@
 //! leader, or from its disk when it started.
 
 use crate::recording::Moment;
-use crate::why::format::{entry, named, occasion};
+use crate::why::append_entries::ReceivedAppend;
+use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::format::{format_entry, format_full_entry, format_trigger};
 use crate::why::priority::Priority;
-use crate::why::received::Received;
-use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId};
-use whitewater_sim::trace::What;
+use whitewater_sim::trace::RecordKind;
 
 /// How many records before a crash are searched for the torn write that belongs to it.
 const TORN_WRITE_LOOKBACK: usize = 4;
 
-impl Slice<'_> {
+impl Explainer<'_> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events bring entries from elsewhere")]
-    pub(super) fn holds(&mut self, node: NodeId, index: Index, until: Moment) {
-        let film = self.film;
-        let Some(held) = film.entry(node, index, until) else { return };
-        let Some(change) = film.reel(node).memory.writer(index, until) else { return };
+    pub(super) fn explain_entry_origin(&mut self, node: NodeId, index: Index, until: Moment) {
+        let recording = self.recording;
+        let Some(entry) = recording.entry(node, index, until) else { return };
+        let Some(change) = recording.history(node).memory.last_change(index, until) else { return };
         let moment = change.moment;
-        let Some((place, event)) = film.event(node, moment) else { return };
+        let Some((pos, event)) = recording.step_event(node, moment) else { return };
         match event.what {
-            What::Started => self.recovered(node, index, held, moment, place),
-            What::Received(Kind::AppendEntries) => self.taken(node, index, held, moment, place),
-            What::Received(Kind::InstallSnapshot) => self.covered(node, index, held, moment, place),
-            _ => self.put(node, index, held, moment),
+            RecordKind::Started => self.explain_recovered_entry(node, index, entry, moment, pos),
+            RecordKind::Received(Kind::AppendEntries) => {
+                self.explain_replicated_entry(node, index, entry, moment, pos)
+            }
+            RecordKind::Received(Kind::InstallSnapshot) => {
+                self.explain_snapshot_install(node, index, entry, moment, pos)
+            }
+            _ => self.explain_local_append(node, index, entry, moment),
         }
         // A node must replace an entry if the leader sends a different one.
-        self.judge_first(node, index, (moment + 1, until));
+        self.check_appends_between(node, index, (moment + 1, until));
     }
 
-    /// The node added the entry itself.
-    fn put(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment) {
-        let frame = self.film.frame(node, moment);
-        if frame.role != Role::Leader {
+    /// Explains an entry that the node appended itself.
+    fn explain_local_append(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
+        let state = self.recording.state(node, moment);
+        if state.role != Role::Leader {
             let text = (
                 Topic::Log,
-                format!("{node} adds {} to its log{}", named(index, held), self.trigger(node, moment)),
+                format!(
+                    "{node} adds {} to its log{}",
+                    format_full_entry(index, entry),
+                    self.describe_trigger(node, moment)
+                ),
             );
-            return self.tell(Priority::UNEXPLAINED_APPEND, node, moment, "", text);
+            return self.add_step_line(Priority::UNEXPLAINED_APPEND, node, moment, "", text);
         }
-        let text = (Topic::Log, format!("{node} appends {} as leader", named(index, held)));
+        let text = (Topic::Log, format!("{node} appends {} as leader", format_full_entry(index, entry)));
         // A new leader's no-op is part of its election.
-        if held.command.is_some() || self.film.frame(node, moment.saturating_sub(1)).role == Role::Leader {
-            self.tell(Priority::LEADER_APPEND, node, moment, "§5.3", text);
+        if entry.command.is_some()
+            || self.recording.state(node, moment.saturating_sub(1)).role == Role::Leader
+        {
+            self.add_step_line(Priority::LEADER_APPEND, node, moment, "§5.3", text);
         }
-        self.ask(Claim::Led(node, frame.term));
+        self.enqueue(Claim::Led(node, state.term));
     }
 
-    /// The node read the entry from its disk.
-    fn recovered(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment, place: usize) {
-        let film = self.film;
-        let covered = film.frame(node, moment).covered;
+    /// Explains an entry that the node recovered from its disk.
+    fn explain_recovered_entry(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        moment: Moment,
+        pos: usize,
+    ) {
+        let recording = self.recording;
+        let covered = recording.state(node, moment).covered;
         let text = match index <= covered {
-            true => format!("{} with a snapshot at index {covered}", self.starts(place)),
-            false => format!("{} with {}", self.starts(place), named(index, held)),
+            true => format!("{} with a snapshot at index {covered}", self.describe_start(pos)),
+            false => format!("{} with {}", self.describe_start(pos), format_full_entry(index, entry)),
         };
         let mut before = self
-            .records(0, place)
+            .records(0, pos)
             .rev()
-            .take_while(|(_, record)| !(record.node == node && record.what == What::Started));
-        let crash = before.find(|(_, record)| record.node == node && record.what == What::Crashed);
+            .take_while(|(_, record)| !(record.node == node && record.what == RecordKind::Started));
+        let crash = before.find(|(_, record)| record.node == node && record.what == RecordKind::Crashed);
         let torn =
-            self.records(crash.map_or(place, |(crash, _)| crash.saturating_sub(TORN_WRITE_LOOKBACK)), place);
-        let torn = torn.into_iter().any(|(_, record)| record.node == node && record.what == What::Torn);
-        if film.stored(node, index, moment) != Some(held) {
-            let why = if torn { "recovered from the torn record" } else { "which is not on its disk" };
-            let text = (Topic::Start, format!("{text}, {why}"));
-            return self.accuse(node, moment, "figure 2", text);
+            self.records(crash.map_or(pos, |(crash, _)| crash.saturating_sub(TORN_WRITE_LOOKBACK)), pos);
+        let torn = torn.into_iter().any(|(_, record)| record.node == node && record.what == RecordKind::Torn);
+        if recording.stored_entry(node, index, moment) != Some(entry) {
+            let reason = if torn { "recovered from the torn record" } else { "which is not on its disk" };
+            let text = (Topic::Start, format!("{text}, {reason}"));
+            return self.blame_step(node, moment, "figure 2", text);
         }
         let Some((crash, _)) = crash else {
-            return self.tell(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::Start, text));
+            return self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::Start, text));
         };
-        let alive = film.before(crash);
-        let text = text + &self.predecessor(node, index, (crash, moment));
+        let before_crash = recording.moment_before(crash);
+        let text = text + &self.describe_predecessor(node, index, (crash, moment));
         if index <= covered {
-            self.tell(Priority::RECOVERED_ENTRY, node, moment, "§7", (Topic::Start, text));
-            self.ask(Claim::Wrote(node, covered, alive));
+            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "§7", (Topic::Start, text));
+            self.enqueue(Claim::Wrote(node, covered, before_crash));
         } else {
-            if let Some(removed) = self.had_removed(node, index, held, alive) {
-                let what = entry(index, held);
-                let text = (Topic::Log, format!("{node} truncates {what} in memory but leaves it on disk"));
-                self.accuse(node, removed, "§5.3", text);
+            if let Some(removed) = self.unpersisted_truncation(node, index, entry, before_crash) {
+                let label = format_entry(index, entry);
+                let text = (Topic::Log, format!("{node} truncates {label} in memory but leaves it on disk"));
+                self.blame_step(node, removed, "§5.3", text);
             }
-            self.tell(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::Start, text));
+            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::Start, text));
         }
-        let written = self.written_before(node, index, held, alive);
-        let to_the_crash = film.entry(node, index, alive) == Some(held);
-        let until = if to_the_crash { Some(alive) } else { written };
-        until.into_iter().for_each(|moment| self.ask(Claim::Holds(node, index, moment)));
+        let written = self.written_before(node, index, entry, before_crash);
+        let held_until_crash = recording.entry(node, index, before_crash) == Some(entry);
+        let until = if held_until_crash { Some(before_crash) } else { written };
+        until.into_iter().for_each(|moment| self.enqueue(Claim::Holds(node, index, moment)));
     }
 
-    /// If logs do not match, names the entry before the one that a node recovered at this moment, and reports the
-    /// AppendEntries that its crash interrupted.
-    fn predecessor(&mut self, node: NodeId, index: Index, (crash, moment): (usize, Moment)) -> String {
-        let film = self.film;
+    /// For a Log Matching violation: describes the entry before the one that a node recovered at this
+    /// moment, and reports the AppendEntries that its crash interrupted.
+    fn describe_predecessor(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        (crash, moment): (usize, Moment),
+    ) -> String {
+        let recording = self.recording;
         let mismatch =
-            self.verdict.found().next().is_some_and(|first| first.property == Property::LogMatching);
-        if !mismatch || index <= film.frame(node, moment).covered.max(1) {
+            self.verdict.violations().next().is_some_and(|first| first.property == Property::LogMatching);
+        if !mismatch || index <= recording.state(node, moment).covered.max(1) {
             return String::new();
         }
         let step = self.record(crash).step;
-        if let Some((place, event)) = film.tape().event(step)
-            && event.what == What::Received(Kind::AppendEntries)
-            && film.event(node, film.end_of(step, node)).is_none()
-            && self.first_record(node, What::Wrote, place, crash).is_some()
+        if let Some((pos, event)) = recording.trace().step_start(step)
+            && event.what == RecordKind::Received(Kind::AppendEntries)
+            && recording.step_event(node, recording.step_end(step, node)).is_none()
+            && self.first_record(node, RecordKind::Wrote, pos, crash).is_some()
         {
-            self.tell_of(
+            self.add_line(
                 Priority::INTERRUPTED_WRITE,
-                place,
+                pos,
                 "",
-                (Topic::Log, format!("{node} starts a log write{}", occasion(event))),
+                (Topic::Log, format!("{node} starts a log write{}", format_trigger(event))),
             );
         }
-        film.entry(node, index - 1, moment)
-            .map_or_else(String::new, |before| format!(" right after {}", entry(index - 1, before)))
+        recording
+            .entry(node, index - 1, moment)
+            .map_or_else(String::new, |before| format!(" right after {}", format_entry(index - 1, before)))
     }
 
     /// Returns the moment at which a node removed an entry from memory and accepted a message, while its disk kept the
     /// entry. The node may have received other entries for this index since.
-    fn had_removed(&self, node: NodeId, index: Index, held: Entry, alive: Moment) -> Option<Moment> {
-        let film = self.film;
-        let memory = &film.reel(node).memory;
-        if memory.entry(index, alive) == Some(held) || !film.frame(node, alive).up {
+    fn unpersisted_truncation(
+        &self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        before_crash: Moment,
+    ) -> Option<Moment> {
+        let recording = self.recording;
+        let memory = &recording.history(node).memory;
+        if memory.entry(index, before_crash) == Some(entry) || !recording.state(node, before_crash).up {
             return None;
         }
-        let put = self.written_before(node, index, held, alive)?;
-        let moment = memory.lost(index, held, put).filter(|moment| film.frame(node, *moment).up)?;
-        let (step, _) = film.moments()[moment].ended?;
-        let accepted = film.tape().of_step(step).any(|(_, record)| record.granted() == Some(true));
-        (accepted && film.stored(node, index, moment) == Some(held)).then_some(moment)
+        let written = self.written_before(node, index, entry, before_crash)?;
+        let moment =
+            memory.lost_at(index, entry, written).filter(|moment| recording.state(node, *moment).up)?;
+        let (step, _) = recording.moments()[moment].ended?;
+        let accepted = recording.trace().step_records(step).any(|(_, record)| record.granted() == Some(true));
+        (accepted && recording.stored_entry(node, index, moment) == Some(entry)).then_some(moment)
     }
 
     /// The last moment, up to `until`, at which the node wrote this entry into its memory at the index.
-    fn written_before(&self, node: NodeId, index: Index, held: Entry, until: Moment) -> Option<Moment> {
-        let changes = &self.film.reel(node).memory.changes;
-        let own = changes.iter().rev().filter(|change| change.moment <= until && change.from <= index);
-        let mut own = own.filter(|change| change.entries.get((index - change.from) as usize) == Some(&held));
-        own.next().map(|change| change.moment)
+    fn written_before(&self, node: NodeId, index: Index, entry: Entry, until: Moment) -> Option<Moment> {
+        let changes = &self.recording.history(node).memory.changes;
+        let writes = changes.iter().rev().filter(|change| change.moment <= until && change.from <= index);
+        let mut writes =
+            writes.filter(|change| change.entries.get((index - change.from) as usize) == Some(&entry));
+        writes.next().map(|change| change.moment)
     }
 
-    /// The node took the entry from a message of the leader.
-    fn taken(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment, place: usize) {
-        let Some(received) = self.received(place) else { return };
-        self.judge(&received);
-        let Received { leader, term, reaches, sent, .. } = received;
+    /// Explains an entry that the node received from the leader.
+    fn explain_replicated_entry(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        moment: Moment,
+        pos: usize,
+    ) {
+        let Some(received) = self.append_at(pos) else { return };
+        self.check_append(&received);
+        let ReceivedAppend { leader, term, last_index, sent, .. } = received;
         let earlier = moment.saturating_sub(1);
-        let before = self.film.entry(node, index, earlier);
-        if index > reaches {
-            return if before == Some(held) {
-                self.ask(Claim::Holds(node, index, earlier))
+        let before = self.recording.entry(node, index, earlier);
+        if index > last_index {
+            return if before == Some(entry) {
+                self.enqueue(Claim::Holds(node, index, earlier))
             };
         }
-        match before.filter(|before| *before != held) {
+        match before.filter(|before| *before != entry) {
             Some(before) => {
                 let text = (
                     Topic::Log,
                     format!(
                         "{node} replaces {} with {leader}'s entry from term {}",
-                        entry(index, before),
-                        held.term
+                        format_entry(index, before),
+                        entry.term
                     ),
                 );
-                self.tell(Priority::REPLACED_ENTRY, node, moment, "§5.3", text);
+                self.add_step_line(Priority::REPLACED_ENTRY, node, moment, "§5.3", text);
             }
-            None => self.tell(
+            None => self.add_step_line(
                 Priority::FOLLOWER_APPEND,
                 node,
                 moment,
                 "§5.3",
-                (Topic::Log, format!("{node} appends {} from {leader}", named(index, held))),
+                (Topic::Log, format!("{node} appends {} from {leader}", format_full_entry(index, entry))),
             ),
         }
-        self.ask(Claim::Led(leader, term));
-        self.ask(Claim::Holds(leader, index, sent));
+        self.enqueue(Claim::Led(leader, term));
+        self.enqueue(Claim::Holds(leader, index, sent));
     }
 }

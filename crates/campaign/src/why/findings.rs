@@ -1,77 +1,83 @@
-//! Explains the findings whose checker names the misbehaving step, and adds what led to that step.
+//! Explains violations whose evidence names the faulty step, and adds what led to that step.
 
-use crate::recording::tape::receives;
-use crate::why::format::{commas, message, occasion, shortfall};
+use crate::recording::indexed_trace::receives;
+use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::format::{comma_separated, format_message, format_shortfall, format_trigger};
 use crate::why::priority::Priority;
-use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{Command, Index};
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
 /// How many chunks are listed before a faulty snapshot is restored.
 const CHUNKS_SHOWN: usize = 6;
 
-/// The section of a broken rule, and the line that blames the step.
+/// The section of a broken rule, and the topic and text of the line that blames the step.
 type Blame = (&'static str, Topic, String);
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "each function selects the statements of one feature")]
-impl Slice<'_> {
-    /// Returns true if the finding is of this kind, and explains it.
-    pub(super) fn feature_violation(&mut self, finding: &Finding) -> bool {
-        let Some((place, event)) = self.film.tape().event(finding.at.step) else { return false };
-        let evidence = self.film.evidence(finding.property);
-        let moment = self.film.end_of(event.step, event.node);
+impl Explainer<'_> {
+    /// Explains a violation whose evidence names the faulty step. Returns false for any other.
+    pub(super) fn explain_feature_violation(&mut self, finding: &Finding) -> bool {
+        let Some((pos, event)) = self.recording.trace().step_start(finding.at.step) else { return false };
+        let evidence = self.recording.evidence(finding.property);
+        let moment = self.recording.step_end(event.step, event.node);
         let is_misconfigured =
-            evidence.iter().any(|one| matches!(one.says, Statement::UsesOtherMembers { .. }));
-        if is_misconfigured && self.wrong_configuration(event.node, moment) {
+            evidence.iter().any(|item| matches!(item.says, Statement::UsesOtherMembers { .. }));
+        if is_misconfigured && self.check_configuration(event.node, moment) {
             return true;
         }
-        let rules = [Self::bad_change, Self::bad_election, Self::bad_snapshot, Self::bad_read];
+        let rules =
+            [Self::blame_membership_change, Self::blame_election, Self::blame_snapshot, Self::blame_read];
         let mut pairs = evidence.iter().zip(evidence.iter().rev());
         let blame =
-            pairs.find_map(|(one, other)| rules.iter().find_map(|rule| rule(self, place, one.says, other)));
+            pairs.find_map(|(item, other)| rules.iter().find_map(|rule| rule(self, pos, item.says, other)));
         let Some((section, topic, text)) = blame else { return false };
-        if self.foreign_chunk(evidence) {
-            self.tell_of(Priority::SYMPTOM, place, section, (topic, text));
-        } else if self.lines_of(event.step).all(|told| !told.line.broken)
+        if self.check_foreign_chunk(evidence) {
+            self.add_line(Priority::SYMPTOM, pos, section, (topic, text));
+        } else if self.lines_of(event.step).all(|ranked| !ranked.line.broken)
             && !(topic == Topic::Read && self.blames_read_index(event.node))
         {
-            self.accuse_at(place, section, (topic, text));
+            self.blame_at(pos, section, (topic, text));
         }
         true
     }
 
     /// Returns true, and blames the step, if a node added a chunk to a snapshot that it does not belong to. The
     /// first chunk cannot be wrong, because it starts a snapshot.
-    fn foreign_chunk(&mut self, evidence: &[Evidence]) -> bool {
+    fn check_foreign_chunk(&mut self, evidence: &[Evidence]) -> bool {
         let Some(&Evidence { at, says: Statement::StoredChunk { number: number @ 2.., index } }) =
             evidence.first()
         else {
             return false;
         };
-        let Some((place, _)) = self.film.tape().event(at.step) else { return false };
+        let Some((pos, _)) = self.recording.trace().step_start(at.step) else { return false };
         let text =
             format!("{} adds chunk {number} of the snapshot at index {index} to another snapshot", at.node);
-        self.accuse_at(place, "figure 13", text);
+        self.blame_at(pos, "figure 13", text);
         true
     }
 
-    fn bad_change(&mut self, place: usize, says: Statement, other: &Evidence) -> Option<Blame> {
+    fn blame_membership_change(
+        &mut self,
+        pos: usize,
+        statement: Statement,
+        other: &Evidence,
+    ) -> Option<Blame> {
         use Statement::{
             AcknowledgedMembers, ChangedMembers, CommittedMembers, DisjointQuorums, UsesOtherMembers,
         };
-        let event = self.record(place);
-        let (node, moment) = (event.node, self.film.end_of(event.step, event.node));
-        let (topic, text) = match (says, other.says) {
+        let event = self.record(pos);
+        let (node, moment) = (event.node, self.recording.step_end(event.step, event.node));
+        let (topic, text) = match (statement, other.says) {
             (AcknowledgedMembers { members }, CommittedMembers { .. }) => {
-                if let Some((index, _)) = self.configuration(node, Index::MAX, moment) {
-                    self.proposed(node, index, moment);
+                if let Some((index, _)) = self.latest_config(node, Index::MAX, moment) {
+                    self.add_config_append(node, index, moment);
                 }
                 (Topic::Other, format!("{node} reports the change to {members} as complete, but {other}"))
             }
             (ChangedMembers { index, members, .. }, DisjointQuorums { previous, .. }) => {
-                let previous = self.sourced(node, previous, moment);
+                let previous = self.describe_config(node, previous, moment);
                 let text = format!(
                     "{node} appends entry {index} ({members}) directly after {previous}; their quorums \
                      need not overlap"
@@ -79,32 +85,32 @@ impl Slice<'_> {
                 (Topic::Log, text)
             }
             (UsesOtherMembers { members }, _) => {
-                let text = format!("{node} uses {members}{}, but {other}", occasion(event));
+                let text = format!("{node} uses {members}{}, but {other}", format_trigger(event));
                 return Some(("§6", Topic::Configuration, text));
             }
             _ => return None,
         };
-        self.admin_request(place);
+        self.add_admin_request(pos);
         Some(("§6", topic, text))
     }
 
-    fn bad_election(&mut self, place: usize, says: Statement, other: &Evidence) -> Option<Blame> {
+    fn blame_election(&mut self, pos: usize, statement: Statement, other: &Evidence) -> Option<Blame> {
         use Statement::{PreVotesFrom, ReportedTransfer, SkippedPreVote, Stood, StoodOnStalePreVote};
-        let (node, cause) = (self.record(place).node, occasion(self.record(place)));
-        let (term, reason) = match (says, other.says) {
+        let (node, cause) = (self.record(pos).node, format_trigger(self.record(pos)));
+        let (term, reason) = match (statement, other.says) {
             (ReportedTransfer { to }, _) => {
-                self.transfer_request(to, place);
+                self.add_transfer_request(to, pos);
                 let text = format!("{node} reports the transfer to {to} as complete{cause}, but {other}");
                 return Some(("thesis §3.10", Topic::Other, text));
             }
             (Stood { term }, PreVotesFrom { nodes, members }) => {
-                let used = self.sourced(node, members, self.film.before(place));
+                let config = self.describe_config(node, members, self.recording.moment_before(pos));
                 (
                     term,
                     format!(
-                        "without a quorum (pre-votes: {}; {}; {used})",
-                        commas(nodes),
-                        shortfall(members, nodes)
+                        "without a quorum (pre-votes: {}; {}; {config})",
+                        comma_separated(nodes),
+                        format_shortfall(members, nodes)
                     ),
                 )
             }
@@ -112,7 +118,7 @@ impl Slice<'_> {
             (StoodOnStalePreVote { term, .. }, _) => (term, format!("requested before {other}")),
             _ => return None,
         };
-        self.abandoned_pre_vote(place, term);
+        self.check_stale_pre_vote(pos, term);
         Some((
             "thesis §9.6",
             Topic::Vote,
@@ -120,14 +126,17 @@ impl Slice<'_> {
         ))
     }
 
-    fn bad_snapshot(&mut self, place: usize, says: Statement, other: &Evidence) -> Option<Blame> {
+    fn blame_snapshot(&mut self, pos: usize, statement: Statement, other: &Evidence) -> Option<Blame> {
         use Statement::{MembersAt, MissingChunk, RestoresSnapshot, SnapshotMembers, StoredChunk};
-        let Record { node, step, .. } = *self.record(place);
-        match (says, other.says) {
+        let Record { node, step, .. } = *self.record(pos);
+        match (statement, other.says) {
             (SnapshotMembers { index, members }, MembersAt { .. }) => {
-                let moment = self.film.end_of(step, node);
-                let entries = [index, Index::MAX].map(|last| self.configuration(node, last, moment));
-                entries.into_iter().flatten().for_each(|(entry, _)| self.proposed(node, entry, moment));
+                let moment = self.recording.step_end(step, node);
+                let entries = [index, Index::MAX].map(|last| self.latest_config(node, last, moment));
+                entries
+                    .into_iter()
+                    .flatten()
+                    .for_each(|(entry, _)| self.add_config_append(node, entry, moment));
                 Some((
                     "§7",
                     Topic::Snapshot,
@@ -135,12 +144,12 @@ impl Slice<'_> {
                 ))
             }
             (RestoresSnapshot { index }, MissingChunk { .. } | StoredChunk { .. }) => {
-                let earlier = self.records(0, place + 1).rev();
+                let earlier = self.records(0, pos + 1).rev();
                 let chunks =
                     earlier.filter(|(_, record)| record.node == node && receives(record, "InstallSnapshot"));
                 for (arrival, chunk) in chunks.take(CHUNKS_SHOWN) {
-                    let text = format!("{node} receives {}'s {}", chunk.peer, message(chunk));
-                    self.tell_of(Priority::SNAPSHOT_CHUNK, arrival, "", (Topic::Start, text));
+                    let text = format!("{node} receives {}'s {}", chunk.peer, format_message(chunk));
+                    self.add_line(Priority::SNAPSHOT_CHUNK, arrival, "", (Topic::Start, text));
                 }
                 Some((
                     "figure 13",
@@ -152,23 +161,25 @@ impl Slice<'_> {
         }
     }
 
-    fn bad_read(&mut self, place: usize, says: Statement, other: &Evidence) -> Option<Blame> {
+    fn blame_read(&mut self, pos: usize, statement: Statement, other: &Evidence) -> Option<Blame> {
         use Statement::{ServedAfterTimeoutNow, ServedUnconfirmed, ServedWithoutLease};
-        let node = self.record(place).node;
-        let backers = |nodes, members| {
-            let used = self.sourced(node, members, self.film.before(place));
-            format!("only {} ({}; {used})", commas(nodes), shortfall(members, nodes))
+        let node = self.record(pos).node;
+        let describe_confirmations = |nodes, members| {
+            let config = self.describe_config(node, members, self.recording.moment_before(pos));
+            format!("only {} ({}; {config})", comma_separated(nodes), format_shortfall(members, nodes))
         };
-        let (command, section, reason) = match says {
-            ServedUnconfirmed { command, nodes, members } => {
-                (command, self.read_section(), format!("with confirmation from {}", backers(nodes, members)))
-            }
+        let (command, section, reason) = match statement {
+            ServedUnconfirmed { command, nodes, members } => (
+                command,
+                self.read_section(),
+                format!("with confirmation from {}", describe_confirmations(nodes, members)),
+            ),
             ServedWithoutLease { command, nodes, members } => (
                 command,
                 "thesis §6.4.1",
                 format!(
                     "without a valid lease, which needs recent replies from a quorum: it has {}",
-                    backers(nodes, members)
+                    describe_confirmations(nodes, members)
                 ),
             ),
             ServedAfterTimeoutNow { command } => {
@@ -176,16 +187,18 @@ impl Slice<'_> {
             }
             _ => return None,
         };
-        self.served(command, place);
+        self.explain_served_read(command, pos);
         Some((section, Topic::Read, format!("{node} serves read {command} {reason}")))
     }
 
     /// Explains the reply to a read in the step that begins at this position, even if it reached no client.
-    fn served(&mut self, command: Command, place: usize) {
-        let mut step = self.film.tape().of_step(self.record(place).step);
-        match step.find(|(_, record)| record.what == What::Replied && record.event().is_about(command)) {
-            Some((place, reply)) => self.read(command, place, reply),
-            None => self.ask(Claim::Answered(command)),
+    fn explain_served_read(&mut self, command: Command, pos: usize) {
+        let mut records = self.recording.trace().step_records(self.record(pos).step);
+        match records
+            .find(|(_, record)| record.what == RecordKind::Replied && record.event().is_about(command))
+        {
+            Some((pos, reply)) => self.explain_read(command, pos, reply),
+            None => self.enqueue(Claim::Answered(command)),
         }
     }
 }

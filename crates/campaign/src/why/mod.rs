@@ -18,7 +18,7 @@
 //! | a node used a configuration | `membership` |
 //! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
 //! | a matchIndex without an ack, a replaced disk | `replication_state` |
-//! | a finding that names the misbehaving step | `findings` |
+//! | a violation whose evidence names the faulty step | `findings` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress, or misses an expectation | `liveness` |
@@ -28,18 +28,20 @@
 //! relevant. `reported` knows which message fields the system omits, and `quorums` which quorum sizes it
 //! declares. `format` turns values into text. `priority` ranks the kinds of lines.
 
+mod append_entries;
 mod applied;
 mod clients;
 mod committed;
 mod durability;
 mod elections;
 mod entry_origin;
+mod explainer;
 mod faults;
 mod findings;
 mod format;
 mod invariants;
 mod liveness;
-mod lost;
+mod lost_entry;
 mod membership;
 mod network;
 mod persistence;
@@ -47,22 +49,20 @@ mod pre_vote;
 mod priority;
 mod quorums;
 mod reads;
-mod received;
 mod replication_state;
-mod reported;
+mod reported_fields;
 mod roots;
 mod selection;
 pub(crate) mod single_run;
-mod slice;
 mod snapshots;
 mod terms;
 mod transfer;
 
-pub(crate) use crate::why::liveness::expectations::judge_alone;
+pub(crate) use crate::why::liveness::expectations::evaluate_single_run;
 
 use crate::jobs::batch::Batch;
-use crate::recording::{Film, film};
-use crate::why::slice::Slice;
+use crate::recording::{Recording, record};
+use crate::why::explainer::Explainer;
 use std::borrow::Cow;
 use whitewater_check::types::At;
 use whitewater_scenario::plan::Plan;
@@ -70,15 +70,18 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;
 
+#[doc(hidden)]
+pub use crate::compat::why::*;
+
 /// The largest number of lines in an explanation.
-pub const LONGEST: usize = 15;
+pub const MAX_LINES: usize = 15;
 
 /// The explanation of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Story {
+pub struct Explanation {
     /// What happened, in order of time. Empty if there is nothing to explain.
     pub lines: Vec<Line>,
-    /// The faults without which the violation does not happen, as text. `None` if this was not tested.
+    /// The faults needed to reproduce the violation, as text. `None` if this was not tested.
     pub needs: Option<Vec<String>>,
 }
 
@@ -95,14 +98,14 @@ pub struct Line {
     pub broken: bool,
 }
 
-/// Explains the verdict on a recorded run. The explanation is empty if the run held.
+/// Explains the verdict on a recorded run. The explanation is empty if the run passed.
 #[must_use]
-pub fn why(film: &Film, verdict: &Verdict) -> Story {
-    let mut slice = Slice::new(film, verdict);
-    slice.begin();
-    slice.work();
-    slice.supplement();
-    Story { lines: slice.chosen(), needs: None }
+pub fn explain(recording: &Recording, verdict: &Verdict) -> Explanation {
+    let mut explainer = Explainer::new(recording, verdict);
+    explainer.add_root_claims();
+    explainer.explain_claims();
+    explainer.add_remaining_lines();
+    Explanation { lines: explainer.select_lines(), needs: None }
 }
 
 /// Records the run of one seed. Returns the verdict, with the whole trace, and the explanation.
@@ -110,33 +113,37 @@ pub fn why(film: &Film, verdict: &Verdict) -> Story {
 /// # Errors
 ///
 /// Returns an error if the system cannot run the plan.
-pub fn filmed(batch: &Batch<'_>, seed: u64, settings: &Settings) -> Result<(Verdict, Story), Unsupported> {
-    told(batch.new_runner().as_mut(), batch.plan(seed), settings)
+pub fn run_and_explain(
+    batch: &Batch<'_>,
+    seed: u64,
+    settings: &Settings,
+) -> Result<(Verdict, Explanation), Unsupported> {
+    run_and_explain_plan(batch.new_runner().as_mut(), batch.plan(seed), settings)
 }
 
-/// Like [`filmed`], for a plan.
+/// Like [`run_and_explain`], for a plan.
 ///
 /// # Errors
 ///
 /// Returns an error if the system cannot run the plan.
-pub fn told(
+pub fn run_and_explain_plan(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-) -> Result<(Verdict, Story), Unsupported> {
-    explain(runner, plan, settings, |_| ())
+) -> Result<(Verdict, Explanation), Unsupported> {
+    record_and_explain(runner, plan, settings, |_| ())
 }
 
-fn explain(
+fn record_and_explain(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    judge: impl FnOnce(&mut Verdict),
-) -> Result<(Verdict, Story), Unsupported> {
+    evaluate: impl FnOnce(&mut Verdict),
+) -> Result<(Verdict, Explanation), Unsupported> {
     let with_history = Settings { history: true, ..*settings };
-    let (mut verdict, film) = film(runner, plan, &with_history)?;
-    judge(&mut verdict);
-    let story = why(&film, &verdict);
+    let (mut verdict, recording) = record(runner, plan, &with_history)?;
+    evaluate(&mut verdict);
+    let explanation = explain(&recording, &verdict);
     verdict.history = verdict.history.filter(|_| settings.history);
-    Ok((verdict, story))
+    Ok((verdict, explanation))
 }

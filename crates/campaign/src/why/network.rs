@@ -1,132 +1,133 @@
 //! Adds the partitions and the lost, delayed and duplicated messages that affected the steps of an explanation.
 
-use crate::recording::tape::{arrived, begins_step};
-use crate::why::format::{commas, kind, list, message, millis, nodes};
+use crate::recording::indexed_trace::{begins_step, received_kind};
+use crate::why::explainer::{Explainer, RankedLine, Topic};
+use crate::why::format::{comma_separated, format_message, format_nodes, join_list, message_name, millis};
 use crate::why::priority::Priority;
-use crate::why::slice::{Slice, Told, Topic};
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_sim::decoded::{LinkState, Partition};
-use whitewater_sim::trace::{Record, Shape, What};
+use whitewater_sim::trace::{Record, RecordKind, Shape};
 
-impl Slice<'_> {
+impl Explainer<'_> {
     /// Adds the network faults behind these lines, which are in time order.
-    pub(super) fn network_faults(&mut self, lines: &[Told]) {
+    pub(super) fn add_network_faults(&mut self, lines: &[RankedLine]) {
         let mut losses = BTreeSet::new();
         let mut leaders = 0;
-        for told in lines {
-            let node = told.line.at.node;
-            if !begins_step(self.record(told.place).what) {
+        for ranked in lines {
+            let node = ranked.line.at.node;
+            if !begins_step(self.record(ranked.pos).what) {
                 continue;
             }
-            let leads = |moment| self.film.frame(node, moment).role == Role::Leader;
-            if told.topic == Topic::Election {
+            let is_leader = |moment| self.recording.state(node, moment).role == Role::Leader;
+            if ranked.topic == Topic::Election {
                 // Why the new leader no longer heard from its predecessors.
-                let by_leader = |place: &usize| {
-                    failed_link(self.record(*place)).is_some_and(|(from, _)| {
-                        self.film.frame(from, self.film.after(*place)).role == Role::Leader
+                let by_leader = |pos: &usize| {
+                    failed_link(self.record(*pos)).is_some_and(|(from, _)| {
+                        self.recording.state(from, self.recording.moment_after(*pos)).role == Role::Leader
                     })
                 };
                 losses
-                    .extend(self.undelivered(leaders, node.bit(), told.place).into_iter().filter(by_leader));
+                    .extend(self.undelivered(leaders, node.bit(), ranked.pos).into_iter().filter(by_leader));
                 leaders |= node.bit();
-            } else if leads(self.film.before(told.place)) {
+            } else if is_leader(self.recording.moment_before(ranked.pos)) {
                 leaders |= node.bit();
-                if told.topic == Topic::Read || told.line.broken && self.timed {
+                if ranked.topic == Topic::Read || ranked.line.broken && self.depends_on_clocks {
                     // Why the leader was out of touch.
-                    losses.extend(self.undelivered(node.bit(), u64::MAX, told.place));
-                    losses.extend(self.undelivered(u64::MAX, node.bit(), told.place));
+                    losses.extend(self.undelivered(node.bit(), u64::MAX, ranked.pos));
+                    losses.extend(self.undelivered(u64::MAX, node.bit(), ranked.pos));
                 }
             }
-            if told.line.broken {
-                self.late_message(told.place);
+            if ranked.line.broken {
+                self.add_late_message(ranked.pos);
             }
         }
-        self.losses(losses);
+        self.add_message_losses(losses);
     }
 
     /// The messages from `senders` to `receivers` that were lost or held since the last delivery on their link.
     pub(super) fn undelivered(&self, senders: u64, receivers: u64, until: usize) -> Vec<usize> {
         let mut delivered = [0_u64; NodeId::MAX];
         let mut lost = Vec::new();
-        for (place, record) in self.records(0, until).rev() {
-            if arrived(record.what).is_some() && record.event().message().is_some() {
+        for (pos, record) in self.records(0, until).rev() {
+            if received_kind(record.what).is_some() && record.event().message().is_some() {
                 delivered[record.node.slot()] |= record.peer.bit();
             } else if let Some((from, to)) = failed_link(record)
                 && senders & !delivered[to.slot()] & from.bit() != 0
                 && receivers & to.bit() != 0
             {
-                lost.push(place);
+                lost.push(pos);
             }
         }
         lost
     }
 
     /// Adds one line for each partition that cut these messages, and one for each sender of the others.
-    pub(super) fn losses(&mut self, places: BTreeSet<usize>) {
+    pub(super) fn add_message_losses(&mut self, positions: BTreeSet<usize>) {
         let mut cut = BTreeMap::new();
         let mut dropped: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
-        for place in places {
-            let record = self.record(place);
+        for pos in positions {
+            let record = self.record(pos);
             let Some(link) = failed_link(record) else { continue };
-            if matches!(record.what, What::Cut(_) | What::Severed(_)) {
-                cut.entry(link).or_insert(place);
+            if matches!(record.what, RecordKind::Cut(_) | RecordKind::Severed(_)) {
+                cut.entry(link).or_insert(pos);
             } else {
-                let fate = if matches!(record.what, What::Held(_)) { "delayed" } else { "dropped" };
-                dropped.entry((link.0, fate)).or_default().push(place);
+                let outcome = if matches!(record.what, RecordKind::Held(_)) { "delayed" } else { "dropped" };
+                dropped.entry((link.0, outcome)).or_default().push(pos);
             }
         }
-        for (link, place) in cut {
-            let mut links = LinkState::after(&self.film.tape().records()[..place]);
+        for (link, pos) in cut {
+            let mut links = LinkState::after(&self.recording.trace().records()[..pos]);
             let cause =
                 links.partitions().find(|(_, partition)| partition.cut_links().any(|cut| cut == link));
             let Some((start, partition)) = cause else { continue };
-            let healed = self.records(place, usize::MAX).find(|(place, record)| {
-                links.apply(*place, record);
+            let healed = self.records(pos, usize::MAX).find(|(pos, record)| {
+                links.apply(*pos, record);
                 links.partitions().all(|(other, _)| other != start)
             });
-            let length =
+            let duration =
                 healed.map(|(_, end)| format!(" for {}", millis(end.time - self.record(start).time)));
-            self.fault(start, describe(partition) + &length.unwrap_or_default());
+            self.add_fault(start, describe_partition(partition) + &duration.unwrap_or_default());
         }
-        for ((from, fate), places) in dropped {
-            let to = nodes(places.iter().fold(0, |set, place| set | self.record(*place).peer.bit()));
-            let first = self.record(places[0]);
-            let text = match places.len() {
-                1 => format!("{from}'s {} to {to} is {fate}", message(first)),
-                count => format!("{from}'s messages to {to} are {fate} ({count} messages)"),
+        for ((from, outcome), positions) in dropped {
+            let to = format_nodes(positions.iter().fold(0, |set, pos| set | self.record(*pos).peer.bit()));
+            let first = self.record(positions[0]);
+            let text = match positions.len() {
+                1 => format!("{from}'s {} to {to} is {outcome}", format_message(first)),
+                count => format!("{from}'s messages to {to} are {outcome} ({count} messages)"),
             };
-            self.tell_of(Priority::LOST_MESSAGE, places[0], "", (Topic::Network, text));
+            self.add_line(Priority::LOST_MESSAGE, positions[0], "", (Topic::Network, text));
         }
     }
 
     /// Adds the sending of the message that arrives here, if it is a duplicate, was overtaken by a later one, or
     /// took longer than an election timeout.
-    fn late_message(&mut self, arrival: usize) {
-        let tape = self.film.tape();
-        let Some(sent) = tape.sender(arrival) else { return };
+    fn add_late_message(&mut self, arrival: usize) {
+        let trace = self.recording.trace();
+        let Some(sent) = trace.send_pos(arrival) else { return };
         let record = self.record(arrival);
         let (from, to) = (record.peer, record.node);
         let on_link = self.records(sent, arrival).filter(|(_, other)| (other.peer, other.node) == (from, to));
-        let earlier: Vec<usize> = on_link.filter_map(|(place, _)| tape.sender(place)).collect();
+        let earlier: Vec<usize> = on_link.filter_map(|(pos, _)| trace.send_pos(pos)).collect();
         let delay = record.time - self.record(sent).time;
-        let is_twin = |other: &Record| other == self.record(sent);
-        let sent_once = tape.of_step(record.cause).filter(|(_, other)| is_twin(other)).count() == 1;
-        let fate = if sent_once && earlier.contains(&sent) {
+        let is_identical = |other: &Record| other == self.record(sent);
+        let sent_once =
+            trace.step_records(record.cause).filter(|(_, other)| is_identical(other)).count() == 1;
+        let outcome = if sent_once && earlier.contains(&sent) {
             "is duplicated".to_owned()
         } else if earlier.iter().any(|other| *other > sent) {
             "is delayed and arrives out of order".to_owned()
-        } else if delay > self.film.patience() {
+        } else if delay > self.recording.election_timeout_min() {
             format!("is delayed by {}", millis(delay))
         } else {
             return;
         };
-        self.tell_of(
+        self.add_line(
             Priority::LATE_MESSAGE,
             sent,
             "",
-            (Topic::Network, format!("{from}'s {} to {to} {fate}", kind(record))),
+            (Topic::Network, format!("{from}'s {} to {to} {outcome}", message_name(record))),
         );
     }
 }
@@ -135,23 +136,26 @@ impl Slice<'_> {
 #[expect(clippy::wildcard_enum_match_arm, reason = "only these records are about such messages")]
 fn failed_link(record: &Record) -> Option<(NodeId, NodeId)> {
     match record.what {
-        What::Lost(_) | What::Cut(_) | What::Dropped(_) | What::Held(_) => Some((record.node, record.peer)),
-        What::Severed(_) => Some((record.peer, record.node)),
+        RecordKind::Lost(_) | RecordKind::Cut(_) | RecordKind::Dropped(_) | RecordKind::Held(_) => {
+            Some((record.node, record.peer))
+        }
+        RecordKind::Severed(_) => Some((record.peer, record.node)),
         _ => None,
     }
 }
 
-pub(super) fn describe(partition: Partition) -> String {
-    let named = nodes(partition.nodes);
+pub(super) fn describe_partition(partition: Partition) -> String {
+    let names = format_nodes(partition.nodes);
     match partition.shape {
-        Shape::Isolated => format!("a partition isolates {named}"),
-        Shape::Deaf => format!("a partition blocks all messages to {named}"),
-        Shape::Mute => format!("a partition blocks all messages from {named}"),
+        Shape::Isolated => format!("a partition isolates {names}"),
+        Shape::Deaf => format!("a partition blocks all messages to {names}"),
+        Shape::Mute => format!("a partition blocks all messages from {names}"),
         Shape::Groups => {
-            let groups = partition.groups().into_iter().map(|group| format!("{{{}}}", commas(group)));
-            format!("a partition separates {}", list(groups))
+            let groups =
+                partition.groups().into_iter().map(|group| format!("{{{}}}", comma_separated(group)));
+            format!("a partition separates {}", join_list(groups))
         }
-        Shape::Bridge => format!("a partition leaves two halves connected only through {named}"),
+        Shape::Bridge => format!("a partition leaves two halves connected only through {names}"),
         Shape::Ring => "a partition leaves each node connected only to its neighbours".to_owned(),
     }
 }

@@ -1,61 +1,66 @@
 //! Explains a message that promised something that was not durable (figure 2).
 
 use crate::recording::Moment;
-use crate::recording::tape::left;
-use crate::why::format::{entries, place as in_place, whom};
+use crate::recording::indexed_trace::sent_kind;
+use crate::why::explainer::{Explainer, Topic};
+use crate::why::format::{candidate_name, format_optional_entry, format_range};
 use crate::why::priority::Priority;
-use crate::why::slice::{Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::statement::Statement;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
-impl Slice<'_> {
-    /// Either the sender believed that its state was durable, or it did not wait for its disk.
-    pub(super) fn not_stored(&mut self, finding: &Finding) {
+impl Explainer<'_> {
+    /// Explains a message sent before its state was durable: either the sender wrongly believed that it
+    /// was, or it did not wait for the fsync.
+    pub(super) fn explain_unpersisted_send(&mut self, finding: &Finding) {
         let (node, step) = (finding.at.node, finding.at.step);
-        let Some((place, _)) = self.film.tape().event(step) else { return };
-        let Some(text) = self.premature_message(place) else { return };
-        if self.goes_on_after_failure(node, place + 1) || self.starts_ahead(node, place + 1) {
-            return self.tell_of(Priority::UNPERSISTED_STATE, place, "figure 2", text);
+        let Some((pos, _)) = self.recording.trace().step_start(step) else { return };
+        let Some(text) = self.describe_premature_message(pos) else { return };
+        if self.check_ignored_disk_error(node, pos + 1) || self.check_recovered_state(node, pos + 1) {
+            return self.add_line(Priority::UNPERSISTED_STATE, pos, "figure 2", text);
         }
-        self.entered_unstored(node, step);
-        self.accuse_at(place, finding.property.section(), text);
+        self.report_unpersisted_term(node, step);
+        self.blame_at(pos, finding.property.section(), text);
     }
 
     /// Describes the message that violated `persist_before_send`, in the step that begins at this position.
-    pub(super) fn premature_message(&mut self, place: usize) -> Option<(Topic, String)> {
-        let evidence = self.film.evidence(Property::PersistBeforeSend);
-        let Record { node, step, .. } = *self.record(place);
+    pub(super) fn describe_premature_message(&mut self, pos: usize) -> Option<(Topic, String)> {
+        let evidence = self.recording.evidence(Property::PersistBeforeSend);
+        let Record { node, step, .. } = *self.record(pos);
         let mut disk = None;
         let mut sent = None;
-        for one in evidence {
-            if let Statement::Acknowledged { index, to } = one.says {
-                return Some((Topic::Log, self.premature_ack(place, index, to)));
-            } else if let Statement::DiskHolds { term, vote } = one.says {
+        for item in evidence {
+            if let Statement::Acknowledged { index, to } = item.says {
+                return Some((Topic::Log, self.describe_premature_ack(pos, index, to)));
+            } else if let Statement::DiskHolds { term, vote } = item.says {
                 disk = Some((term, vote));
-            } else if let Statement::Sent { kind, term, to } = one.says {
+            } else if let Statement::Sent { kind, term, to } = item.says {
                 sent = Some((kind, term, to));
-            } else if let Statement::Voted { candidate, term } = one.says {
+            } else if let Statement::Voted { candidate, term } = item.says {
                 let kind = if candidate == node { Kind::RequestVote } else { Kind::RequestVoteReply };
                 sent = Some((kind, term, candidate));
             }
         }
         let ((kind, term, to), (stored, vote)) = sent.zip(disk)?;
-        let grants =
-            |(_, record): (usize, &Record)| left(record.what).is_some() && record.granted() == Some(true);
-        let is_elected =
-            self.film.tape().of_step(step).any(|(_, record)| record.what == What::Became(Role::Leader));
-        let does = if kind == Kind::RequestVote && is_elected {
+        let is_grant = |(_, record): (usize, &Record)| {
+            sent_kind(record.what).is_some() && record.granted() == Some(true)
+        };
+        let is_elected = self
+            .recording
+            .trace()
+            .step_records(step)
+            .any(|(_, record)| record.what == RecordKind::Became(Role::Leader));
+        let action = if kind == Kind::RequestVote && is_elected {
             format!("counts its own vote in term {term}")
         } else if kind == Kind::RequestVote {
             format!("votes for itself in term {term}")
-        } else if kind == Kind::RequestVoteReply && self.film.tape().of_step(step).any(grants) {
+        } else if kind == Kind::RequestVoteReply && self.recording.trace().step_records(step).any(is_grant) {
             format!("votes for {to} in term {term}")
-        } else if self.record(place).what == What::Received(Kind::InstallSnapshot) {
+        } else if self.record(pos).what == RecordKind::Received(Kind::InstallSnapshot) {
             format!("replies to {to}'s InstallSnapshot from term {term}")
         } else {
             let text = format!(
@@ -64,32 +69,39 @@ impl Slice<'_> {
             );
             return Some((Topic::Other, text));
         };
-        let vote = vote.map_or("no vote".to_owned(), |vote| format!("vote for {}", whom(node, vote)));
-        let when = if stored < term { "before persisting it" } else { "without persisting the vote" };
-        Some((Topic::Vote, format!("{node} {does} {when} (on disk: term {stored}, {vote})")))
+        let vote =
+            vote.map_or("no vote".to_owned(), |vote| format!("vote for {}", candidate_name(node, vote)));
+        let timing = if stored < term { "before persisting it" } else { "without persisting the vote" };
+        Some((Topic::Vote, format!("{node} {action} {timing} (on disk: term {stored}, {vote})")))
     }
 
     /// Describes an ack of an index that is not durable, in the step that begins at this position.
-    pub(super) fn premature_ack(&mut self, place: usize, index: Index, to: NodeId) -> String {
-        let (film, event) = (self.film, self.record(place));
-        let (node, moment) = (event.node, film.end_of(event.step, event.node));
-        if event.what == What::Received(Kind::InstallSnapshot) {
+    pub(super) fn describe_premature_ack(&mut self, pos: usize, index: Index, to: NodeId) -> String {
+        let (recording, event) = (self.recording, self.record(pos));
+        let (node, moment) = (event.node, recording.step_end(event.step, event.node));
+        if event.what == RecordKind::Received(Kind::InstallSnapshot) {
             return format!("{node} acks {to}'s snapshot at index {index} before persisting it");
         }
-        self.write_during_fsync(place, index);
-        let (memory, disk) = (film.reel(node).memory.whole(moment), film.reel(node).disk.whole(moment));
-        let differs = (1..=index).zip(memory.iter().zip(disk)).find(|(_, (kept, stored))| *kept != stored);
-        match differs {
-            Some((at, (kept, stored))) => format!(
+        self.report_write_during_fsync(pos, index);
+        let (memory, disk) = (
+            recording.history(node).memory.entries_at(moment),
+            recording.history(node).disk.entries_at(moment),
+        );
+        let mismatch =
+            (1..=index).zip(memory.iter().zip(disk)).find(|(_, (in_memory, stored))| *in_memory != stored);
+        match mismatch {
+            Some((diff_index, (in_memory, stored))) => format!(
                 "{node} acks index {index} to {to} with {} in memory but {} on disk",
-                in_place(at, Some(*kept)),
-                in_place(at, Some(stored))
+                format_optional_entry(diff_index, Some(*in_memory)),
+                format_optional_entry(diff_index, Some(stored))
             ),
-            None if film.event(node, moment).is_some() && film.frame(node, moment).last_index < index => {
+            None if recording.step_event(node, moment).is_some()
+                && recording.state(node, moment).last_index < index =>
+            {
                 format!(
                     "{node} acks index {index}{}, but its log only reaches index {}",
-                    self.trigger(node, moment),
-                    film.frame(node, moment).last_index
+                    self.describe_trigger(node, moment),
+                    recording.state(node, moment).last_index
                 )
             }
             None => format!("{node} acks entry {index} to {to} before persisting it"),
@@ -97,89 +109,104 @@ impl Slice<'_> {
     }
 
     /// If an fsync completes at this position, reports a write of the index that it does not cover.
-    pub(super) fn write_during_fsync(&mut self, place: usize, index: Index) {
-        let Record { node, cause, what, .. } = *self.record(place);
-        let Some((began, _)) = self.film.tape().event(cause).filter(|_| what == What::Durable) else {
+    pub(super) fn report_write_during_fsync(&mut self, pos: usize, index: Index) {
+        let Record { node, cause, what: kind, .. } = *self.record(pos);
+        let Some((began, _)) =
+            self.recording.trace().step_start(cause).filter(|_| kind == RecordKind::Durable)
+        else {
             return;
         };
         for (write, record) in
-            self.records(began, place).filter(|(_, record)| record.node == node && record.step > cause)
+            self.records(began, pos).filter(|(_, record)| record.node == node && record.step > cause)
         {
             let TraceEvent::Wrote { from: Some(from), entries: count, .. } = record.event() else { continue };
             let range = Index::from(from)..Index::from(from) + Index::from(count);
             if range.contains(&index) {
-                let written = entries(range.start, range.end - 1);
-                self.tell_of(
+                let written = format_range(range.start, range.end - 1);
+                self.add_line(
                     Priority::OVERLAPPING_WRITE,
                     write,
                     "",
                     (Topic::Log, format!("{node} writes {written} while an earlier fsync is in progress")),
                 );
                 let text = format!("{node}'s fsync from step {cause} completes; it does not cover {written}");
-                self.tell_of(Priority::OVERLAPPING_WRITE, place, "", (Topic::Start, text));
+                self.add_line(Priority::OVERLAPPING_WRITE, pos, "", (Topic::Start, text));
             }
         }
     }
 
     /// Reports the earlier step in which a node entered its term, if its disk does not hold that term yet.
-    fn entered_unstored(&mut self, node: NodeId, step: u32) {
-        let film = self.film;
-        let now = film.end_of(step, node);
-        let term = film.frame(node, now).term;
-        let is_same = |moment: &Moment| film.frame(node, *moment).term == term;
-        let entered = self.steps_of(node).rev().skip_while(|moment| *moment > now).take_while(is_same).last();
+    fn report_unpersisted_term(&mut self, node: NodeId, step: u32) {
+        let recording = self.recording;
+        let now = recording.step_end(step, node);
+        let term = recording.state(node, now).term;
+        let is_same_term = |moment: &Moment| recording.state(node, *moment).term == term;
+        let entered =
+            self.steps_of(node).rev().skip_while(|moment| *moment > now).take_while(is_same_term).last();
         let Some(entered) = entered.filter(|entered| *entered < now) else { return };
-        let stored = film.frame(node, entered).stored_term;
+        let stored = recording.state(node, entered).stored_term;
         if stored < term {
             let text = format!("{node} moves to term {term}, with term {stored} still on disk");
-            self.tell(Priority::UNPERSISTED_STATE, node, entered, "figure 2", text);
+            self.add_step_line(Priority::UNPERSISTED_STATE, node, entered, "figure 2", text);
         }
     }
 
-    /// Returns true if the process that ran at this position of the trace started with more than its disk held.
-    pub(super) fn starts_ahead(&mut self, node: NodeId, place: usize) -> bool {
-        let starts = |record: &Record| record.node == node && record.what == What::Started;
-        let Some((start, record)) = self.records(0, place).rfind(|(_, record)| starts(record)) else {
+    /// Returns true, and blames the startup, if the process running at this trace position recovered
+    /// more state than its disk held.
+    pub(super) fn check_recovered_state(&mut self, node: NodeId, pos: usize) -> bool {
+        let is_start = |record: &Record| record.node == node && record.what == RecordKind::Started;
+        let Some((start, record)) = self.records(0, pos).rfind(|(_, record)| is_start(record)) else {
             return false;
         };
-        let moment = self.film.end_of(record.step, node);
-        let frame = self.film.frame(node, moment);
-        let (has, stored) = (frame.last_index, record.event().log_index());
+        let moment = self.recording.step_end(record.step, node);
+        let state = self.recording.state(node, moment);
+        let (last_index, stored) = (state.last_index, record.event().log_index());
         // What the first step writes, for example to bootstrap the node, was not recovered.
         let writes = || {
-            self.film.tape().of_step(record.step).map(|(_, own)| own).filter(|own| own.what == What::Wrote)
+            self.recording
+                .trace()
+                .step_records(record.step)
+                .map(|(_, other)| other)
+                .filter(|other| other.what == RecordKind::Wrote)
         };
-        let writes_term = writes().any(|write| Term::from(write.term) >= frame.term);
+        let writes_term = writes().any(|write| Term::from(write.term) >= state.term);
         let writes_log =
             writes().any(|write| matches!(write.event(), TraceEvent::Wrote { entries: 1.., .. }));
-        let text = if frame.term > frame.stored_term && !writes_term {
+        let text = if state.term > state.stored_term && !writes_term {
             format!(
                 "{node} recovers term {}, but the last intact record on disk has term {}",
-                frame.term, frame.stored_term
+                state.term, state.stored_term
             )
-        } else if has > stored && !writes_log && self.film.stored(node, has, moment).is_none() {
-            format!("{node} recovers a log up to index {has}, but only {stored} entries are intact on disk")
+        } else if last_index > stored
+            && !writes_log
+            && self.recording.stored_entry(node, last_index, moment).is_none()
+        {
+            format!(
+                "{node} recovers a log up to index {last_index}, but only {stored} entries are intact on disk"
+            )
         } else {
             return false;
         };
-        if frame.up {
-            self.accuse_at(start, "figure 2", (Topic::Start, text));
+        if state.up {
+            self.blame_at(start, "figure 2", (Topic::Start, text));
         }
-        frame.up
+        state.up
     }
 
-    /// After a failed write or sync a node cannot know what its disk holds, and must stop. Returns true if the process
-    /// went on after such a failure, before this position of the trace.
-    pub(super) fn goes_on_after_failure(&mut self, node: NodeId, place: usize) -> bool {
-        let own = |record: &Record| record.node == node;
-        let life = self.records(0, place).rfind(|(_, record)| own(record) && record.what == What::Started);
-        let since = life.map_or(0, |(place, _)| place);
-        let failed = |record: &Record| own(record) && record.what == What::Failed;
-        let Some((failure, _)) = self.records(since, place).rfind(|(_, record)| failed(record)) else {
+    /// After a failed write or fsync, a node cannot know what its disk holds and must stop. Returns
+    /// true, and blames it, if the process continued after such a failure, before this trace position.
+    pub(super) fn check_ignored_disk_error(&mut self, node: NodeId, pos: usize) -> bool {
+        let is_on_node = |record: &Record| record.node == node;
+        let start = self
+            .records(0, pos)
+            .rfind(|(_, record)| is_on_node(record) && record.what == RecordKind::Started);
+        let since = start.map_or(0, |(pos, _)| pos);
+        let is_failure = |record: &Record| is_on_node(record) && record.what == RecordKind::Failed;
+        let Some((failure, _)) = self.records(since, pos).rfind(|(_, record)| is_failure(record)) else {
             return false;
         };
         let text = (Topic::Start, format!("{node}'s disk write fails; {node} ignores the error"));
-        self.accuse_at(failure, "figure 2", text);
+        self.blame_at(failure, "figure 2", text);
         true
     }
 }

@@ -1,101 +1,107 @@
 //! Explains why a leader believes that a follower has entries that it lacks.
 
 use crate::recording::Moment;
-use crate::recording::tape::{is_granted, is_sent, receives};
-use crate::why::format::message;
+use crate::recording::indexed_trace::{is_granted, is_sent, receives};
+use crate::why::explainer::{Explainer, Topic};
+use crate::why::format::format_message;
 use crate::why::priority::Priority;
-use crate::why::slice::{Slice, Topic};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
-use whitewater_sim::trace::{DiskState, What};
+use whitewater_sim::trace::{DiskState, RecordKind};
 
-impl Slice<'_> {
+impl Explainer<'_> {
     /// Returns true, and blames the step, if a leader's final matchIndex is one that the peer has neither
     /// acked nor reached.
-    pub(super) fn unacked_match(&mut self, leader: NodeId, peer: NodeId) -> bool {
-        let film = self.film;
-        let Some((moment, index)) = film.last_match(leader, peer) else { return false };
-        let Some((place, event)) = film.event(leader, moment) else { return false };
-        let has_reached = film.reel(peer).first(0, |frame| frame.last_index >= index).is_some();
-        if has_reached || !self.tells_acknowledgements() || self.last_ack(leader, peer, index).is_some() {
+    pub(super) fn check_unacked_match_index(&mut self, leader: NodeId, peer: NodeId) -> bool {
+        let recording = self.recording;
+        let Some((moment, index)) = recording.last_match(leader, peer) else { return false };
+        let Some((pos, event)) = recording.step_event(leader, moment) else { return false };
+        let has_reached = recording.history(peer).first_where(0, |state| state.last_index >= index).is_some();
+        if has_reached || !self.has_ack_data() || self.last_ack(leader, peer, index).is_some() {
             return false;
         }
         let text = format!(
             "{leader} advances matchIndex for {peer} to {index}{}, although {peer} has not acked that index",
-            self.trigger(leader, moment)
+            self.describe_trigger(leader, moment)
         );
-        self.accuse_at(place, "§5.3", text);
-        let sent = film.tape().of_step(event.step).filter(|(_, it)| is_sent(it) && it.peer == peer);
-        self.losses(sent.map(|(place, _)| place).collect());
+        self.blame_at(pos, "§5.3", text);
+        let sent = recording
+            .trace()
+            .step_records(event.step)
+            .filter(|(_, record)| is_sent(record) && record.peer == peer);
+        self.add_message_losses(sent.map(|(pos, _)| pos).collect());
         true
     }
 
     /// The position at which a leader last received an ack of at least this index from a peer.
     fn last_ack(&self, leader: NodeId, peer: NodeId, index: Index) -> Option<usize> {
-        let found = self.records(0, usize::MAX).rfind(|(_, it)| {
-            (it.node, it.peer) == (leader, peer)
-                && receives(it, "AppendEntries reply")
-                && is_granted(it)
-                && it.event().log_index() >= index
+        let found = self.records(0, usize::MAX).rfind(|(_, record)| {
+            (record.node, record.peer) == (leader, peer)
+                && receives(record, "AppendEntries reply")
+                && is_granted(record)
+                && record.event().log_index() >= index
         });
-        found.map(|(place, _)| place)
+        found.map(|(pos, _)| pos)
     }
 
     /// The committed entry that had removed a node before its disk was wiped, and a node that holds it.
-    fn removal(&self, node: NodeId, wipe: usize) -> Option<(NodeId, Index)> {
-        let moment = self.film.before(wipe);
-        let commit = |holder| self.film.frame(holder, moment).commit_index;
-        let holder = self.all().max_by_key(|holder| commit(*holder))?;
-        let newest_first = self.configurations(holder, moment).into_iter().rev();
-        let (index, _) = newest_first.take_while(|(_, members)| !includes(*members, node)).last()?;
+    fn removal_before_wipe(&self, node: NodeId, wipe: usize) -> Option<(NodeId, Index)> {
+        let moment = self.recording.moment_before(wipe);
+        let commit = |holder| self.recording.state(holder, moment).commit_index;
+        let holder = self.node_ids().max_by_key(|holder| commit(*holder))?;
+        let newest_first = self.config_entries(holder, moment).into_iter().rev();
+        let (index, _) = newest_first.take_while(|(_, members)| !is_member(*members, node)).last()?;
         (index <= commit(holder)).then_some((holder, index))
     }
 
     /// Returns true if a node was not a member when its disk was wiped. Adds its removal and its return.
-    pub(super) fn replaced_disk(&mut self, node: NodeId, wipe: usize) -> bool {
-        let Some((holder, removed)) = self.removal(node, wipe) else { return false };
-        self.proposed(holder, removed, self.film.before(wipe));
+    pub(super) fn report_replaced_disk(&mut self, node: NodeId, wipe: usize) -> bool {
+        let Some((holder, removed)) = self.removal_before_wipe(node, wipe) else { return false };
+        self.add_config_append(holder, removed, self.recording.moment_before(wipe));
         let text = format!("{node}'s disk is replaced with an empty one while it is not a member");
-        self.tell_of(Priority::DISK_LOSS, wipe, "", (Topic::Crash, text));
-        let last = self.film.moments().len() - 1;
-        let added = self.all().find_map(|holder| {
-            let mut all = self.configurations(holder, last).into_iter();
-            Some((holder, all.find(|(index, members)| *index > removed && includes(*members, node))?.0))
+        self.add_line(Priority::DISK_LOSS, wipe, "", (Topic::Crash, text));
+        let last = self.recording.moments().len() - 1;
+        let added = self.node_ids().find_map(|holder| {
+            let mut configs = self.config_entries(holder, last).into_iter();
+            Some((holder, configs.find(|(index, members)| *index > removed && is_member(*members, node))?.0))
         });
-        added.into_iter().for_each(|(holder, index)| self.proposed(holder, index, last));
+        added.into_iter().for_each(|(holder, index)| self.add_config_append(holder, index, last));
         true
     }
 
-    /// A leader is stuck above an index that a peer acked. Blames it if the ack came from a replaced disk.
-    pub(super) fn ack_from_replaced_disk(
+    /// For a leader that will not go below an index that a peer acked: blames it if that ack predates
+    /// the replacement of the peer's disk.
+    pub(super) fn check_ack_from_replaced_disk(
         &mut self,
         leader: NodeId,
         peer: NodeId,
         index: Index,
         last: Moment,
     ) {
-        let film = self.film;
+        let recording = self.recording;
         let Some(ack) = self.last_ack(leader, peer, index) else { return };
-        let sent = film.tape().sender(ack).unwrap_or(ack);
-        let wipe = self.last_record(peer, What::Disk(DiskState::Wiped), sent, usize::MAX);
-        let Some(wipe) = wipe.filter(|wipe| self.replaced_disk(peer, *wipe)) else { return };
-        let since = film.reel(leader).since(last, |it| it.role == Role::Leader && includes(it.members, peer));
+        let sent = recording.trace().send_pos(ack).unwrap_or(ack);
+        let wipe = self.last_record(peer, RecordKind::Disk(DiskState::Wiped), sent, usize::MAX);
+        let Some(wipe) = wipe.filter(|wipe| self.report_replaced_disk(peer, *wipe)) else { return };
+        let since = recording
+            .history(leader)
+            .true_since(last, |state| state.role == Role::Leader && is_member(state.members, peer));
         let added = since.and_then(|since| self.steps_of(leader).find(|moment| *moment >= since));
-        let Some(added) = added.filter(|added| film.noted(*added) > wipe) else { return };
-        if ack < film.noted(added) {
+        let Some(added) = added.filter(|added| recording.trace_len(*added) > wipe) else { return };
+        if ack < recording.trace_len(added) {
             let text = format!("{leader} adds {peer} again, but still relies on an ack from its old disk");
-            self.accuse(leader, added, "§5.3", text);
+            self.blame_step(leader, added, "§5.3", text);
         } else {
             let text = format!(
                 "{leader} receives {peer}'s {}, sent before its disk was replaced",
-                message(self.record(ack))
+                format_message(self.record(ack))
             );
-            self.tell_of(Priority::DISK_LOSS, ack, "", (Topic::Start, text));
+            self.add_line(Priority::DISK_LOSS, ack, "", (Topic::Start, text));
         }
     }
 }
 
-fn includes(members: Membership, node: NodeId) -> bool {
-    members.everybody() & node.bit() != 0
+fn is_member(members: Membership, node: NodeId) -> bool {
+    members.all_nodes() & node.bit() != 0
 }

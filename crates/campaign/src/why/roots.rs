@@ -1,91 +1,96 @@
-//! Chooses the first claims to explain. They follow from the evidence of the finding, which contradicts itself.
+//! Chooses the first claims to explain: the contradictory statements in a violation's evidence.
 
 use crate::recording::Moment;
-use crate::recording::tape::is_sent;
-use crate::why::format::{asked, message, named, occasion};
+use crate::recording::indexed_trace::is_sent;
+use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::format::{format_admin_request, format_full_entry, format_message, format_trigger};
 use crate::why::priority::Priority;
-use crate::why::slice::{Claim, Slice, Topic};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Effect, Evidence, Statement};
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
-use whitewater_sim::trace::{Record, What};
-use whitewater_sim::verdict::{Outcome, Settling};
+use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::verdict::{Outcome, RecoveryOutcome};
 
 /// How many messages are followed back from a step that has no other explanation.
-const CAUSES: usize = 2;
+const MAX_CAUSES: usize = 2;
 
-impl Slice<'_> {
-    /// Starts with the first finding. Without a finding, starts with what keeps the cluster from making progress, and
-    /// with the expectations that were not met.
-    pub(super) fn begin(&mut self) {
-        if self.film.moments().is_empty() {
+impl Explainer<'_> {
+    /// Starts from the first violation. Without one, starts from the stall and the unmet expectations.
+    pub(super) fn add_root_claims(&mut self) {
+        if self.recording.moments().is_empty() {
             return;
         }
         let verdict = self.verdict;
-        match verdict.found().next() {
-            Some(finding) => self.begin_with(finding),
-            None if verdict.stalled.is_some() => self.stalled(),
+        match verdict.violations().next() {
+            Some(finding) => self.explain_violation(finding),
+            None if verdict.stalled.is_some() => self.explain_stall(),
             None if verdict.outcome() == Outcome::Unmet => {
-                if verdict.settling != Settling::Settled {
-                    self.stalled();
+                if verdict.settling != RecoveryOutcome::Settled {
+                    self.explain_stall();
                 }
-                // A step that broke a rule is the better answer.
+                // A step that broke a rule is the better explanation.
                 if !self.has_blame() {
-                    self.unmet_expectations();
+                    self.explain_unmet_expectations();
                 }
             }
             None => {}
         }
     }
 
-    /// Runs after all claims are explained. Adds early findings that no line mentions. If there are fewer than two
-    /// lines then, adds the steps that led to the finding.
-    pub(super) fn supplement(&mut self) {
-        if self.film.moments().is_empty() {
+    /// Runs after all claims are explained. Adds the protocol invariant violations that no line
+    /// mentions. If there are still fewer than two lines, adds the steps that led to the violation.
+    pub(super) fn add_remaining_lines(&mut self) {
+        if self.recording.moments().is_empty() {
             return;
         }
         let verdict = self.verdict;
-        let first = verdict.found().next();
+        let first = verdict.violations().next();
         let until = first.map_or(u64::MAX, |finding| finding.at.time);
-        for early in verdict.early.iter().map(|early| &early.finding).filter(|early| early.at.time <= until) {
-            self.invariant(early, first == Some(early));
+        for violation in verdict
+            .early
+            .iter()
+            .map(|violation| &violation.finding)
+            .filter(|violation| violation.at.time <= until)
+        {
+            self.explain_invariant(violation, first == Some(violation));
         }
-        self.work();
+        self.explain_claims();
         self.check_configurations();
         self.blame_false_ack();
-        if let Some(first) = first.filter(|_| self.told.len() < 2) {
-            self.what_it_was_doing(first);
+        if let Some(first) = first.filter(|_| self.lines.len() < 2) {
+            self.describe_failing_step(first);
         }
     }
 
-    fn begin_with(&mut self, finding: &Finding) {
-        if self.feature_violation(finding) {
+    fn explain_violation(&mut self, finding: &Finding) {
+        if self.explain_feature_violation(finding) {
             return;
         }
-        let evidence = self.film.evidence(finding.property);
+        let evidence = self.recording.evidence(finding.property);
         match finding.property {
-            Property::LeaderCompleteness => self.incomplete(evidence),
-            Property::StateMachineSafety => self.parted(evidence),
-            Property::LogMatching => self.mismatched(evidence),
+            Property::LeaderCompleteness => self.explain_leader_completeness(evidence),
+            Property::StateMachineSafety => self.explain_state_machine_safety(evidence),
+            Property::LogMatching => self.explain_log_matching(evidence),
             Property::AcknowledgedMeansKept | Property::CommitDurability => {
-                self.not_durable(finding, evidence)
+                self.explain_not_durable(finding, evidence)
             }
-            Property::Linearizability | Property::LogOrder => self.contradicting_answers(evidence),
-            Property::ExactlyOnce => self.again(evidence),
+            Property::Linearizability | Property::LogOrder => self.explain_responses(evidence),
+            Property::ExactlyOnce => self.explain_exactly_once(evidence),
             Property::OneVoteATerm | Property::PersistBeforeSend | Property::TermsGoUp => {
-                self.promised(finding, evidence)
+                self.explain_hard_state_violation(finding, evidence)
             }
-            Property::Monotonicity => {
-                self.commit_falls(finding.at.node, self.film.end_of(finding.at.step, finding.at.node))
-            }
+            Property::Monotonicity => self.check_index_regression(
+                finding.at.node,
+                self.recording.step_end(finding.at.step, finding.at.node),
+            ),
             Property::ElectionSafety
             | Property::ElectedByAQuorum
             | Property::LeaderAppendOnly
-            | Property::CommittedByTheRule => evidence.iter().for_each(|one| self.follow(one)),
+            | Property::CommittedByTheRule => evidence.iter().for_each(|item| self.enqueue_statement(item)),
             Property::FreshReads => {
-                self.contradicting_answers(evidence);
-                evidence.iter().for_each(|one| self.follow(one));
+                self.explain_responses(evidence);
+                evidence.iter().for_each(|item| self.enqueue_statement(item));
             }
             Property::PreVoteChangesNothing
             | Property::PreVoteByTheRule
@@ -95,135 +100,154 @@ impl Slice<'_> {
             | Property::ChangeAfterOwnCommit
             | Property::OnlyVotersLead
             | Property::MembersFromLog
-            | Property::StepsDownInTime => self.invariant(finding, true),
-            Property::Progress => self.stalled(),
-            Property::Panicked | Property::Audit => self.what_it_was_doing(finding),
+            | Property::StepsDownInTime => self.explain_invariant(finding, true),
+            Property::Progress => self.explain_stall(),
+            Property::Panicked | Property::Audit => self.describe_failing_step(finding),
         }
     }
 
-    /// Explains a statement that is a claim by itself.
+    /// Enqueues the claim that a statement makes, if it makes one.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements are claims")]
-    fn follow(&mut self, one: &Evidence) {
-        let (node, moment) = (one.at.node, self.moment(one));
-        match one.says {
+    fn enqueue_statement(&mut self, item: &Evidence) {
+        let (node, moment) = (item.at.node, self.evidence_moment(item));
+        match item.says {
             Statement::Leads { term }
             | Statement::GrantedBy { term, .. }
-            | Statement::NeedsVotes { term, .. } => self.ask(Claim::Led(node, term)),
+            | Statement::NeedsVotes { term, .. } => self.enqueue(Claim::Led(node, term)),
             Statement::ChangedOwnLog { from } => {
-                self.ask(Claim::Lost(node, from, moment.saturating_sub(1)));
+                self.enqueue(Claim::Lost(node, from, moment.saturating_sub(1)));
             }
             Statement::LeaderCommitted { index, .. } | Statement::CommittedBefore { index, .. } => {
-                self.ask(Claim::Committed(node, index, moment))
+                self.enqueue(Claim::Committed(node, index, moment))
             }
-            Statement::WritesSnapshot { index } => self.ask(Claim::Wrote(node, index, moment)),
-            Statement::RestoresSnapshot { index } => self.ask(Claim::Restored(node, index, moment)),
+            Statement::WritesSnapshot { index } => self.enqueue(Claim::Wrote(node, index, moment)),
+            Statement::RestoresSnapshot { index } => self.enqueue(Claim::Restored(node, index, moment)),
             _ => {}
         }
     }
 
     /// The moment at which a statement was true.
-    fn moment(&self, one: &Evidence) -> Moment {
-        self.film.end_of(one.at.step, one.at.node)
+    fn evidence_moment(&self, item: &Evidence) -> Moment {
+        self.recording.step_end(item.at.step, item.at.node)
     }
 
     /// Makes the entry of a node at an index the contested entry: the one that this explanation is about.
-    pub(super) fn contest(&mut self, node: NodeId, index: Index, moment: Moment) -> Option<(Index, Entry)> {
-        let held = self.film.entry(node, index, moment)?;
-        self.contested = Some((index, held));
+    pub(super) fn set_contested(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        moment: Moment,
+    ) -> Option<(Index, Entry)> {
+        let log_entry = self.recording.entry(node, index, moment)?;
+        self.contested = Some((index, log_entry));
         self.contested
     }
 
-    /// A leader lacks an entry that another node had committed.
+    /// Explains a leader that lacks an entry that another node had committed.
     #[expect(clippy::wildcard_enum_match_arm, reason = "this finding only has these two statements")]
-    fn incomplete(&mut self, evidence: &[Evidence]) {
+    fn explain_leader_completeness(&mut self, evidence: &[Evidence]) {
         let mut leader = None;
-        for one in evidence {
-            let (node, moment) = (one.at.node, self.moment(one));
-            match one.says {
+        for item in evidence {
+            let (node, moment) = (item.at.node, self.evidence_moment(item));
+            match item.says {
                 Statement::CommittedIn { index, .. } => {
-                    self.contest(node, index, moment);
-                    self.ask(Claim::Committed(node, index, moment));
+                    self.set_contested(node, index, moment);
+                    self.enqueue(Claim::Committed(node, index, moment));
                 }
                 Statement::LeadsWithout { term, .. } => leader = Some((node, term, moment)),
                 _ => {}
             }
         }
         if let Some((node, term, moment)) = leader {
-            self.ask(Claim::Led(node, term));
-            self.also_lost(node, moment);
+            self.enqueue(Claim::Led(node, term));
+            self.enqueue_if_lost(node, moment);
         }
     }
 
     /// If a node does not hold the contested entry, explains how it lost the entry.
-    pub(super) fn also_lost(&mut self, node: NodeId, until: Moment) {
-        let Some((index, held)) = self.contested else { return };
-        let held = Some(held);
-        if self.film.entry(node, index, until) != held || self.film.stored(node, index, until) != held {
-            self.ask(Claim::Lost(node, index, 0));
+    pub(super) fn enqueue_if_lost(&mut self, node: NodeId, until: Moment) {
+        let Some((index, log_entry)) = self.contested else { return };
+        let log_entry = Some(log_entry);
+        if self.recording.entry(node, index, until) != log_entry
+            || self.recording.stored_entry(node, index, until) != log_entry
+        {
+            self.enqueue(Claim::Lost(node, index, 0));
         }
     }
 
-    /// Two nodes applied different commands, or a snapshot contains a wrong state.
-    fn parted(&mut self, evidence: &[Evidence]) {
-        evidence.iter().for_each(|one| self.follow(one));
-        let applied = evidence.iter().filter_map(|one| {
-            let Statement::Applied { index, .. } = one.says else { return None };
-            Some((one.at.node, index, self.moment(one)))
+    /// Explains two nodes that applied different commands, or a snapshot with a wrong state.
+    fn explain_state_machine_safety(&mut self, evidence: &[Evidence]) {
+        evidence.iter().for_each(|item| self.enqueue_statement(item));
+        let applied = evidence.iter().filter_map(|item| {
+            let Statement::Applied { index, .. } = item.says else { return None };
+            Some((item.at.node, index, self.evidence_moment(item)))
         });
         let applied: Vec<(NodeId, Index, Moment)> = applied.collect();
-        self.changed_again(evidence);
-        let held = |(node, index, moment): (NodeId, Index, Moment)| self.film.entry(node, index, moment);
-        let entries: Vec<Option<Entry>> = applied.iter().copied().map(held).collect();
+        self.explain_dedup_mismatch(evidence);
+        let entry_of =
+            |(node, index, moment): (NodeId, Index, Moment)| self.recording.entry(node, index, moment);
+        let entries: Vec<Option<Entry>> = applied.iter().copied().map(entry_of).collect();
         let differ = entries.first() != entries.last();
         if let ([Some(_), Some(_)], true) = (&entries[..], differ) {
             let (node, index, moment) = applied[0];
-            self.contest(node, index, moment);
+            self.set_contested(node, index, moment);
         }
-        applied.iter().for_each(|(node, index, moment)| self.ask(Claim::Applied(*node, *index, *moment)));
+        applied.iter().for_each(|(node, index, moment)| self.enqueue(Claim::Applied(*node, *index, *moment)));
         if let ([a, b], true) = (&applied[..], differ) {
             for (node, index, moment) in [a, b] {
-                self.ask(Claim::Committed(*node, *index, *moment));
+                self.enqueue(Claim::Committed(*node, *index, *moment));
             }
-            self.ask(Claim::Lost(b.0, b.1, 0));
+            self.enqueue(Claim::Lost(b.0, b.1, 0));
         }
     }
 
-    /// Two nodes applied the same command, but only one of them treated it as new, so its state changed a second time.
-    fn changed_again(&mut self, evidence: &[Evidence]) {
-        let by = |one: &Evidence, is: fn(Effect) -> bool| {
-            let Statement::Applied { index, command: Some(command), then } = one.says else { return None };
-            is(then).then_some((one.at.node, index, command))
+    /// Explains two nodes that applied the same duplicate command, of which only one deduplicated it.
+    fn explain_dedup_mismatch(&mut self, evidence: &[Evidence]) {
+        let applied_with = |item: &Evidence, predicate: fn(Effect) -> bool| {
+            let Statement::Applied { index, command: Some(command), then: effect } = item.says else {
+                return None;
+            };
+            predicate(effect).then_some((item.at.node, index, command))
         };
-        let changed = evidence.iter().find_map(|one| by(one, |then| matches!(then, Effect::State(_))));
-        let knew = evidence.iter().any(|one| by(one, |then| matches!(then, Effect::SameState(_))).is_some());
-        let Some((node, index, command)) = changed.filter(|_| knew) else { return };
-        let first = |record: &Record| {
-            record.what == What::Applied
+        let changed =
+            evidence.iter().find_map(|item| applied_with(item, |effect| matches!(effect, Effect::State(_))));
+        let was_deduplicated = evidence
+            .iter()
+            .any(|item| applied_with(item, |effect| matches!(effect, Effect::SameState(_))).is_some());
+        let Some((node, index, command)) = changed.filter(|_| was_deduplicated) else { return };
+        let is_earlier_apply = |record: &Record| {
+            record.what == RecordKind::Applied
                 && record.event().is_about(command)
                 && record.event().log_index() < index
         };
-        if let Some((_, record)) = self.records(0, usize::MAX).find(|(_, record)| first(record)) {
-            self.twice(command, (record.event().log_index(), record.node), (index, node), true);
+        if let Some((_, record)) = self.records(0, usize::MAX).find(|(_, record)| is_earlier_apply(record)) {
+            self.explain_duplicate_apply(
+                command,
+                (record.event().log_index(), record.node),
+                (index, node),
+                true,
+            );
         }
     }
 
-    /// Two logs have the same term at an index but differ before it or there.
-    fn mismatched(&mut self, evidence: &[Evidence]) {
+    /// Explains two logs that have the same term at an index but differ at or before it.
+    fn explain_log_matching(&mut self, evidence: &[Evidence]) {
         let [a, b] = evidence else { return };
         let Statement::Holds { index, .. } = a.says else { return };
-        let at = |one: &Evidence| (one.at.node, self.moment(one));
-        let (a, b) = (at(a), at(b));
-        let entry = |(node, moment), index| self.film.entry(node, index, moment);
-        let differs = |at: &Index| entry(a, *at) != entry(b, *at);
-        let same_term =
-            |at: &Index| entry(a, *at).map(|held| held.term) == entry(b, *at).map(|held| held.term);
-        let mut places = vec![index];
+        let locate = |item: &Evidence| (item.at.node, self.evidence_moment(item));
+        let (a, b) = (locate(a), locate(b));
+        let entry = |(node, moment), index| self.recording.entry(node, index, moment);
+        let differs = |i: &Index| entry(a, *i) != entry(b, *i);
+        let same_term = |i: &Index| {
+            entry(a, *i).map(|log_entry| log_entry.term) == entry(b, *i).map(|log_entry| log_entry.term)
+        };
+        let mut indexes = vec![index];
         if let Some(first) = (1..index).find(differs) {
-            places.extend([(first..=index).find(same_term).unwrap_or(index), first]);
+            indexes.extend([(first..=index).find(same_term).unwrap_or(index), first]);
         }
-        let first = places[places.len() - 1];
-        if let (Some(theirs), Some(own)) = (entry(a, first), entry(b, first))
-            && own != theirs
+        let first = indexes[indexes.len() - 1];
+        if let (Some(entry_a), Some(entry_b)) = (entry(a, first), entry(b, first))
+            && entry_b != entry_a
         {
             let other = if a.0 == b.0 { "its earlier log".to_owned() } else { format!("{}'s", a.0) };
             let text = match first < index {
@@ -233,131 +257,135 @@ impl Slice<'_> {
                 false => format!(
                     "{}'s log has {} where {other} has {}",
                     b.0,
-                    named(first, own),
-                    named(first, theirs)
+                    format_full_entry(first, entry_b),
+                    format_full_entry(first, entry_a)
                 ),
             };
-            self.tell(Priority::SYMPTOM, b.0, b.1, "§5.3", (Topic::End, text));
+            self.add_step_line(Priority::SYMPTOM, b.0, b.1, "§5.3", (Topic::End, text));
         }
-        for index in places {
-            self.ask(Claim::Holds(b.0, index, b.1));
-            self.ask(Claim::Holds(a.0, index, a.1));
+        for index in indexes {
+            self.enqueue(Claim::Holds(b.0, index, b.1));
+            self.enqueue(Claim::Holds(a.0, index, a.1));
         }
     }
 
-    fn contradicting_answers(&mut self, evidence: &[Evidence]) {
+    fn explain_responses(&mut self, evidence: &[Evidence]) {
         let history = self.verdict.history.as_ref();
-        let answered = |command: &Command| {
+        let has_response = |command: &Command| {
             let recorded = history.and_then(|history| history.get(*command));
             recorded.is_some_and(|recorded| recorded.answer.is_some())
         };
-        let commands = evidence.iter().rev().filter_map(|one| one.says.command()).filter(answered);
-        commands.for_each(|command| self.ask(Claim::Answered(command)));
+        let commands = evidence.iter().rev().filter_map(|item| item.says.command()).filter(has_response);
+        commands.for_each(|command| self.enqueue(Claim::Answered(command)));
     }
 
-    /// A command took effect at two indexes.
-    fn again(&mut self, evidence: &[Evidence]) {
+    /// Explains a command that took effect at two indexes.
+    fn explain_exactly_once(&mut self, evidence: &[Evidence]) {
         let [first, last] = evidence else { return };
         let Statement::Applied { index: from, command: Some(command), .. } = first.says else { return };
-        let Statement::Applied { index: to, then, .. } = last.says else { return };
-        let changes = matches!(then, Effect::ChangedAgain(_));
-        self.twice(command, (from, first.at.node), (to, last.at.node), changes);
-        self.ask(Claim::Holds(first.at.node, from, self.moment(first)));
-        self.ask(Claim::Holds(last.at.node, to, self.moment(last)));
+        let Statement::Applied { index: to, then: effect, .. } = last.says else { return };
+        let changed_state = matches!(effect, Effect::ChangedAgain(_));
+        self.explain_duplicate_apply(command, (from, first.at.node), (to, last.at.node), changed_state);
+        self.enqueue(Claim::Holds(first.at.node, from, self.evidence_moment(first)));
+        self.enqueue(Claim::Holds(last.at.node, to, self.evidence_moment(last)));
     }
 
-    /// A node went back on its term or its vote.
+    /// Explains a node that lowered its term, changed its vote, or sent a message before persisting
+    /// them.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "among the statements of these findings, only these name a term"
     )]
-    fn promised(&mut self, finding: &Finding, evidence: &[Evidence]) {
+    fn explain_hard_state_violation(&mut self, finding: &Finding, evidence: &[Evidence]) {
         let node = finding.at.node;
-        let term = |one: &Evidence| match one.says {
+        let term_of = |item: &Evidence| match item.says {
             Statement::Voted { term, .. }
             | Statement::DiskHolds { term, .. }
             | Statement::Sent { term, .. } => Some(term),
             _ => None,
         };
-        let highest: Option<Term> = evidence.iter().filter_map(term).max();
-        highest.into_iter().for_each(|term| self.ask(Claim::Voted(node, term)));
+        let highest: Option<Term> = evidence.iter().filter_map(term_of).max();
+        highest.into_iter().for_each(|term| self.enqueue(Claim::Voted(node, term)));
         if finding.property == Property::OneVoteATerm
-            && let Some(Statement::DiskHolds { term, .. }) = evidence.last().map(|one| one.says)
+            && let Some(Statement::DiskHolds { term, .. }) = evidence.last().map(|item| item.says)
         {
-            self.withdrawn_vote(node, term, self.film.end_of(finding.at.step, node));
+            self.explain_erased_vote(node, term, self.recording.step_end(finding.at.step, node));
         }
         if finding.property == Property::PersistBeforeSend {
-            self.not_stored(finding);
+            self.explain_unpersisted_send(finding);
         }
         if finding.property == Property::TermsGoUp {
-            let now = self.film.end_of(finding.at.step, node);
-            self.falls(node, 0, now);
+            let now = self.recording.step_end(finding.at.step, node);
+            self.check_term_decrease(node, 0, now);
         }
-        let until = self.film.noted(self.film.end_of(finding.at.step, node));
-        let crash = self.last_record(node, What::Crashed, 0, until);
+        let until = self.recording.trace_len(self.recording.step_end(finding.at.step, node));
+        let crash = self.last_record(node, RecordKind::Crashed, 0, until);
         if let Some(crash) = crash.filter(|_| !self.has_blame()) {
-            self.crash(Priority::LAST_CRASH, crash, None);
+            self.add_crash(Priority::LAST_CRASH, crash, None);
         }
     }
 
     /// Adds the event that began a step, and the messages that led to it.
-    pub(super) fn steps_to(&mut self, step: u32) {
-        let tape = self.film.tape();
-        let is_told = self.lines_of(step).next().is_some();
-        for (place, event) in tape.causes(step).take(if is_told { 1 } else { CAUSES }) {
-            let Some(sent) = tape.sender(place).filter(|sent| is_sent(self.record(*sent))) else { break };
+    pub(super) fn add_cause_chain(&mut self, step: u32) {
+        let trace = self.recording.trace();
+        let has_line = self.lines_of(step).next().is_some();
+        for (pos, event) in trace.causes(step).take(if has_line { 1 } else { MAX_CAUSES }) {
+            let Some(sent) = trace.send_pos(pos).filter(|sent| is_sent(self.record(*sent))) else { break };
             if self.lines_of(event.cause).next().is_none() {
-                let cause = tape.event(event.cause).filter(|(place, _)| tape.sender(*place).is_none());
-                let cause = cause.map_or_else(String::new, |(_, cause)| occasion(cause));
-                self.tell_of(
+                let cause = trace.step_start(event.cause).filter(|(pos, _)| trace.send_pos(*pos).is_none());
+                let cause = cause.map_or_else(String::new, |(_, cause)| format_trigger(cause));
+                self.add_line(
                     Priority::CAUSAL_MESSAGE,
                     sent,
                     "",
                     (
                         Topic::Network,
-                        format!("{} sends {} to {}{cause}", event.peer, message(event), event.node),
+                        format!("{} sends {} to {}{cause}", event.peer, format_message(event), event.node),
                     ),
                 );
             }
         }
-        let Some((place, event)) = tape.event(step).filter(|_| !is_told || self.told.len() < 2) else {
+        let Some((pos, event)) = trace.step_start(step).filter(|_| !has_line || self.lines.len() < 2) else {
             return;
         };
         let node = event.node;
-        let text = match (asked(event), event.event().request(), event.what) {
-            (Some(asked), ..) => format!("{node} is {asked}"),
+        let text = match (format_admin_request(event), event.event().request(), event.what) {
+            (Some(request), ..) => format!("{node} is {request}"),
             (_, Some(request), _) => format!("{node} receives client request {request}"),
-            (.., What::Received(_)) => format!("{node} receives {} from {}", message(event), event.peer),
-            (.., What::Started) => self.starts(place),
-            (.., What::ElectionTimeout) => format!("{node}'s election timer fires"),
-            (.., What::Durable) => format!("{node}'s fsync completes"),
-            (.., What::Failed) => format!("{node}'s disk write fails"),
+            (.., RecordKind::Received(_)) => {
+                format!("{node} receives {} from {}", format_message(event), event.peer)
+            }
+            (.., RecordKind::Started) => self.describe_start(pos),
+            (.., RecordKind::ElectionTimeout) => format!("{node}'s election timer fires"),
+            (.., RecordKind::Durable) => format!("{node}'s fsync completes"),
+            (.., RecordKind::Failed) => format!("{node}'s disk write fails"),
             _ => format!("{node}'s timer fires"),
         };
-        self.tell_of(Priority::TRIGGER, place, "", (Topic::Start, text));
+        self.add_line(Priority::TRIGGER, pos, "", (Topic::Start, text));
     }
 
-    /// Describes the event of the step with the finding. Used when there is nothing better to say.
-    fn what_it_was_doing(&mut self, finding: &Finding) {
+    /// Describes the event that began the violating step. This is the fallback when no rule applies.
+    fn describe_failing_step(&mut self, finding: &Finding) {
         let node = finding.at.node;
-        let moment = self.film.end_of(finding.at.step, node);
-        let blamed = self.told.iter().find(|told| told.line.broken).map(|told| told.line.at.step);
-        let holds = self
-            .film
+        let moment = self.recording.step_end(finding.at.step, node);
+        let blamed = self.lines.iter().find(|ranked| ranked.line.broken).map(|ranked| ranked.line.at.step);
+        let evidence_index = self
+            .recording
             .evidence(finding.property)
             .iter()
-            .find_map(|one| one.says.index())
+            .find_map(|item| item.says.index())
             .filter(|_| blamed.is_none());
-        let anybody = |index: &Index| self.all().any(|node| self.film.entry(node, *index, moment).is_some());
-        if let Some(index) = holds.filter(anybody) {
-            let text = format!("the logs contain {}", self.who_holds(index, moment));
-            self.tell(Priority::CLUSTER_STATE, node, moment, "", text);
+        let is_in_any_log =
+            |index: &Index| self.node_ids().any(|node| self.recording.entry(node, *index, moment).is_some());
+        if let Some(index) = evidence_index.filter(is_in_any_log) {
+            let text = format!("the logs contain {}", self.describe_entries_at(index, moment));
+            self.add_step_line(Priority::CLUSTER_STATE, node, moment, "", text);
         }
-        self.steps_to(blamed.unwrap_or(finding.at.step));
-        if let Some((place, _)) = self.film.tape().of_step(finding.at.step).last()
-            && !self.goes_on_after_failure(node, place)
+        self.add_cause_chain(blamed.unwrap_or(finding.at.step));
+        if let Some((pos, _)) = self.recording.trace().step_records(finding.at.step).last()
+            && !self.check_ignored_disk_error(node, pos)
         {
-            self.starts_ahead(node, place);
+            self.check_recovered_state(node, pos);
         }
     }
 }

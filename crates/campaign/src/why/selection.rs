@@ -1,29 +1,29 @@
 //! Chooses the lines of an explanation: the most important steps and the faults behind them, in time order.
 
-use crate::why::slice::{Slice, Topic};
-use crate::why::{LONGEST, Line};
+use crate::why::explainer::{Explainer, Topic};
+use crate::why::{Line, MAX_LINES};
 use std::cmp::Reverse;
 
 /// The number of lines that are reserved for faults.
 const FAULT_LINES: usize = 4;
 
-impl Slice<'_> {
+impl Explainer<'_> {
     /// The lines of the explanation, in time order.
-    pub(super) fn chosen(mut self) -> Vec<Line> {
-        self.keep(LONGEST - FAULT_LINES);
-        let steps = self.told.clone();
-        self.node_faults(&steps);
-        self.network_faults(&steps);
-        self.keep(LONGEST);
-        self.told.into_iter().map(|told| told.line).collect()
+    pub(super) fn select_lines(mut self) -> Vec<Line> {
+        self.keep_top(MAX_LINES - FAULT_LINES);
+        let steps = self.lines.clone();
+        self.add_node_faults(&steps);
+        self.add_network_faults(&steps);
+        self.keep_top(MAX_LINES);
+        self.lines.into_iter().map(|ranked| ranked.line).collect()
     }
 
     /// Keeps the most important lines, and sorts them by time.
-    fn keep(&mut self, count: usize) {
-        self.told.sort_by_key(|told| Reverse((told.line.broken, told.weight, told.place)));
-        self.told.truncate(count);
-        self.told.sort_by_key(|told| {
-            (told.line.at.time, told.topic == Topic::End, told.place, told.topic, Reverse(told.depth))
+    fn keep_top(&mut self, count: usize) {
+        self.lines.sort_by_key(|ranked| Reverse((ranked.line.broken, ranked.priority, ranked.pos)));
+        self.lines.truncate(count);
+        self.lines.sort_by_key(|ranked| {
+            (ranked.line.at.time, ranked.topic == Topic::End, ranked.pos, ranked.topic, Reverse(ranked.depth))
         });
     }
 }

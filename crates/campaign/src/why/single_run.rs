@@ -1,22 +1,22 @@
 //! Explains a run as if it were the only run of its scenario.
 
-use crate::why::liveness::expectations::judge_alone;
-use crate::why::{Story, explain};
+use crate::why::liveness::expectations::evaluate_single_run;
+use crate::why::{Explanation, record_and_explain};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;
 
-/// Like [`told`](crate::why::told), but judges the run as the only one of its scenario; see `judge_alone`.
+/// Like [`told`](crate::why::run_and_explain_plan), but judges the run as the only one of its scenario; see `evaluate_single_run`.
 ///
 /// # Errors
 ///
 /// Returns an error if the system cannot run the plan.
-pub fn explain_alone(
+pub fn explain_single_run(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    judges_sometimes: bool,
-) -> Result<(Verdict, Story), Unsupported> {
-    explain(runner, plan, settings, |verdict| judge_alone(verdict, judges_sometimes))
+    checks_sometimes: bool,
+) -> Result<(Verdict, Explanation), Unsupported> {
+    record_and_explain(runner, plan, settings, |verdict| evaluate_single_run(verdict, checks_sometimes))
 }

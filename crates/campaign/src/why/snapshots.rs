@@ -2,239 +2,269 @@
 //! entries in a log.
 
 use crate::recording::Moment;
-use crate::recording::tape::{arrived, is_sent, left};
-use crate::why::format::{entry, list, place as in_place};
+use crate::recording::indexed_trace::{is_sent, received_kind, sent_kind};
+use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::format::{format_entry, format_optional_entry, join_list};
 use crate::why::priority::Priority;
-use crate::why::slice::{Claim, Slice, Topic};
 use std::collections::BTreeSet;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
-use whitewater_sim::administered::Administered;
+use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::{Payload, TraceEvent};
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
-/// Returns true if this message says how many pieces of a snapshot have arrived.
-fn is_piece_reply(record: &Record) -> bool {
-    left(record.what).is_some_and(|(kind, _)| kind.standard_name() == "PieceReply")
+/// Returns true if the record sends a reply that reports how many snapshot chunks have arrived.
+fn is_chunk_reply(record: &Record) -> bool {
+    sent_kind(record.what).is_some_and(|(kind, _)| kind.standard_name() == "PieceReply")
 }
 
-impl Slice<'_> {
-    /// The node holds an entry because it installed the snapshot of another node.
-    pub(super) fn covered(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment, place: usize) {
-        let record = &self.film.tape().records()[place];
-        let (leader, term, reaches) = (record.peer, Term::from(record.term), record.event().log_index());
-        self.heeds(node, place, moment);
-        if index > reaches {
-            return self.keeps_behind(node, index, held, moment, place);
+impl Explainer<'_> {
+    /// Explains an entry that the node has because it installed another node's snapshot.
+    pub(super) fn explain_snapshot_install(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        moment: Moment,
+        pos: usize,
+    ) {
+        let record = &self.recording.trace().records()[pos];
+        let (leader, term, last_index) = (record.peer, Term::from(record.term), record.event().log_index());
+        self.check_snapshot_term(node, pos, moment);
+        if index > last_index {
+            return self.blame_kept_suffix(node, index, entry, moment, pos);
         }
-        let text = (Topic::Snapshot, format!("{node} installs {leader}'s snapshot at index {reaches}"));
-        self.tell(Priority::COVERING_SNAPSHOT, node, moment, "§7", text);
-        self.ask(Claim::Led(leader, term));
-        if let Some((_, sent)) = self.sent_at(place) {
-            self.ask(Claim::Holds(leader, index, sent));
+        let text = (Topic::Snapshot, format!("{node} installs {leader}'s snapshot at index {last_index}"));
+        self.add_step_line(Priority::COVERING_SNAPSHOT, node, moment, "§7", text);
+        self.enqueue(Claim::Led(leader, term));
+        if let Some((_, sent)) = self.send_moment(pos) {
+            self.enqueue(Claim::Holds(leader, index, sent));
         }
-        self.ask(Claim::Restored(node, reaches, moment));
+        self.enqueue(Claim::Restored(node, last_index, moment));
     }
 
     /// A node must ignore a snapshot from an earlier term (§5.1). Reports a node that does not.
-    fn heeds(&mut self, node: NodeId, place: usize, moment: Moment) {
-        let record = &self.film.tape().records()[place];
-        let own = self.film.frame(node, moment.saturating_sub(1)).term;
-        if own > Term::from(record.term) {
+    fn check_snapshot_term(&mut self, node: NodeId, pos: usize, moment: Moment) {
+        let record = &self.recording.trace().records()[pos];
+        let current_term = self.recording.state(node, moment.saturating_sub(1)).term;
+        if current_term > Term::from(record.term) {
             let text = (
                 Topic::Snapshot,
                 format!(
-                    "{node} installs {}'s snapshot from term {}, although it is in term {own}",
+                    "{node} installs {}'s snapshot from term {}, although it is in term {current_term}",
                     record.peer, record.term
                 ),
             );
-            self.accuse(node, moment, "§5.1", text);
+            self.blame_step(node, moment, "§5.1", text);
         }
     }
 
     /// Entries after a snapshot may stay only if the log contains the last entry of the snapshot.
-    fn keeps_behind(&mut self, node: NodeId, index: Index, held: Entry, moment: Moment, place: usize) {
-        let record = &self.film.tape().records()[place];
-        let (leader, reaches) = (record.peer, record.event().log_index());
-        let before = self.film.entry(node, reaches, moment.saturating_sub(1));
-        let now = self.film.entry(node, reaches, moment);
+    fn blame_kept_suffix(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment, pos: usize) {
+        let record = &self.recording.trace().records()[pos];
+        let (leader, last_index) = (record.peer, record.event().log_index());
+        let before = self.recording.entry(node, last_index, moment.saturating_sub(1));
+        let after = self.recording.entry(node, last_index, moment);
         let text = (
             Topic::Snapshot,
             format!(
                 "{node} installs {leader}'s snapshot and keeps {} after it, although the \
                  snapshot ends at {} and its log had {}",
-                entry(index, held),
-                in_place(reaches, now),
-                in_place(reaches, before)
+                format_entry(index, entry),
+                format_optional_entry(last_index, after),
+                format_optional_entry(last_index, before)
             ),
         );
-        self.accuse(node, moment, "§7", text);
+        self.blame_step(node, moment, "§7", text);
     }
 
-    /// A snapshot from another node removed an entry.
-    pub(super) fn uncovered(
+    /// Explains an entry that was removed by installing another node's snapshot.
+    pub(super) fn explain_snapshot_truncation(
         &mut self,
         node: NodeId,
         index: Index,
-        held: Entry,
+        entry: Entry,
         moment: Moment,
-        place: usize,
+        pos: usize,
     ) {
-        let film = self.film;
-        let record = &film.tape().records()[place];
-        let (leader, reaches) = (record.peer, record.event().log_index());
-        self.heeds(node, place, moment);
+        let recording = self.recording;
+        let record = &recording.trace().records()[pos];
+        let (leader, last_index) = (record.peer, record.event().log_index());
+        self.check_snapshot_term(node, pos, moment);
         let before = moment.saturating_sub(1);
-        let what = format!(
-            "{node} installs {leader}'s snapshot at index {reaches} and deletes {}",
-            entry(index, held)
+        let action = format!(
+            "{node} installs {leader}'s snapshot at index {last_index} and deletes {}",
+            format_entry(index, entry)
         );
-        let committed = film.frame(node, before).commit_index;
-        let same = film.entry(node, reaches, before) == film.entry(node, reaches, moment);
-        if reaches <= committed {
-            let text = (Topic::Snapshot, format!("{what}, although its commitIndex is already {committed}"));
-            self.accuse(node, moment, "§7", text);
-        } else if index > reaches && same {
+        let committed = recording.state(node, before).commit_index;
+        let log_matches =
+            recording.entry(node, last_index, before) == recording.entry(node, last_index, moment);
+        if last_index <= committed {
             let text =
-                (Topic::Snapshot, format!("{what}, although its log matches the snapshot's last entry"));
-            self.accuse(node, moment, "§7", text);
+                (Topic::Snapshot, format!("{action}, although its commitIndex is already {committed}"));
+            self.blame_step(node, moment, "§7", text);
+        } else if index > last_index && log_matches {
+            let text =
+                (Topic::Snapshot, format!("{action}, although its log matches the snapshot's last entry"));
+            self.blame_step(node, moment, "§7", text);
         } else {
-            self.tell(Priority::LOST_ENTRY, node, moment, "§7", (Topic::Snapshot, what));
+            self.add_step_line(Priority::LOST_ENTRY, node, moment, "§7", (Topic::Snapshot, action));
         }
     }
 
-    /// The state machine of the node was restored from a snapshot up to the index.
-    pub(super) fn restored(&mut self, node: NodeId, index: Index, until: Moment) {
-        let is = |record: &Record| {
-            record.node == node && record.what == What::Restored && record.event().log_index() == index
+    /// Explains the restore of a node's state machine from a snapshot at this index.
+    pub(super) fn explain_restore(&mut self, node: NodeId, index: Index, until: Moment) {
+        let is_restore = |record: &Record| {
+            record.node == node && record.what == RecordKind::Restored && record.event().log_index() == index
         };
-        let end = self.film.noted(until).max(self.end_of_trace(until));
-        let Some((place, record)) = self.records(0, end).rfind(|(_, record)| is(record)) else { return };
-        let event = self.film.tape().event(record.step);
-        let is_message = |event: &Record| arrived(event.what).is_some() && Administered::of(event).is_none();
-        let from = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
-        let whose = from.map_or("its own".to_owned(), |from| format!("{from}'s"));
-        let state = state_index(record);
-        let mut text = format!("{node} restores {whose} snapshot at index {index}");
-        if state != index {
-            text += &format!(", which contains the state at index {state}");
-        }
-        self.tell_of(Priority::SNAPSHOT_RESTORED, place, "§7", (Topic::Snapshot, text));
-        self.taken_by(from.unwrap_or(node), index, place);
-    }
-
-    /// The node wrote a snapshot up to the index: its own, or one from another node. Checks if the state in it is
-    /// right.
-    pub(super) fn wrote(&mut self, node: NodeId, index: Index, until: Moment) {
-        let end = self.film.noted(until).max(self.end_of_trace(until));
-        self.taken_by(node, index, end);
-    }
-
-    fn taken_by(&mut self, node: NodeId, index: Index, until: usize) {
-        let taken =
-            |record: &Record| record.what == What::WroteSnapshot && record.event().log_index() == index;
-        let own = |record: &Record| taken(record) && record.node == node;
-        let wrong = |record: &Record| own(record) && state_index(record) != index;
-        let last = |is: &dyn Fn(&Record) -> bool| self.records(0, until).rfind(|(_, record)| is(record));
-        let Some((place, record)) = last(&wrong).or_else(|| last(&own)).or_else(|| last(&taken)) else {
+        let end = self.recording.trace_len(until).max(self.trace_limit(until));
+        let Some((pos, record)) = self.records(0, end).rfind(|(_, record)| is_restore(record)) else {
             return;
         };
-        let (node, state) = (record.node, state_index(record));
-        let event = self.film.tape().event(record.step);
-        let event = event.filter(|(_, event)| event.what == What::Received(Kind::InstallSnapshot));
+        let event = self.recording.trace().step_start(record.step);
+        let is_message =
+            |event: &Record| received_kind(event.what).is_some() && AdminEvent::of(event).is_none();
+        let from = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
+        let owner = from.map_or("its own".to_owned(), |from| format!("{from}'s"));
+        let applied_index = state_index(record);
+        let mut text = format!("{node} restores {owner} snapshot at index {index}");
+        if applied_index != index {
+            text += &format!(", which contains the state at index {applied_index}");
+        }
+        self.add_line(Priority::SNAPSHOT_RESTORED, pos, "§7", (Topic::Snapshot, text));
+        self.trace_snapshot_origin(from.unwrap_or(node), index, pos);
+    }
+
+    /// Explains a snapshot that the node wrote at this index, whether taken or received, and checks
+    /// that it contains the right state.
+    pub(super) fn explain_snapshot_write(&mut self, node: NodeId, index: Index, until: Moment) {
+        let end = self.recording.trace_len(until).max(self.trace_limit(until));
+        self.trace_snapshot_origin(node, index, end);
+    }
+
+    fn trace_snapshot_origin(&mut self, node: NodeId, index: Index, until: usize) {
+        let is_write =
+            |record: &Record| record.what == RecordKind::WroteSnapshot && record.event().log_index() == index;
+        let is_own_write = |record: &Record| is_write(record) && record.node == node;
+        let has_wrong_state = |record: &Record| is_own_write(record) && state_index(record) != index;
+        let last = |predicate: &dyn Fn(&Record) -> bool| {
+            self.records(0, until).rfind(|(_, record)| predicate(record))
+        };
+        let Some((pos, record)) =
+            last(&has_wrong_state).or_else(|| last(&is_own_write)).or_else(|| last(&is_write))
+        else {
+            return;
+        };
+        let (node, applied_index) = (record.node, state_index(record));
+        let event = self.recording.trace().step_start(record.step);
+        let event = event.filter(|(_, event)| event.what == RecordKind::Received(Kind::InstallSnapshot));
         let (received, from) = event.unzip();
         let text = match from {
             Some(event) => format!("{node} installs {}'s snapshot at index {index}", event.peer),
             None => format!("{node} takes a snapshot at index {index}"),
         };
-        if state == index {
-            return self.tell_of(Priority::SNAPSHOT_ORIGIN, place, "§7", (Topic::Snapshot, text));
+        if applied_index == index {
+            return self.add_line(Priority::SNAPSHOT_ORIGIN, pos, "§7", (Topic::Snapshot, text));
         }
-        let text = format!("{text}, which contains the state at index {state}");
+        let text = format!("{text}, which contains the state at index {applied_index}");
         let Some((event, sender)) = received.zip(from.map(|event| event.peer)) else {
-            let text = match state < index && self.had_applied(node, place) >= index {
+            let text = match applied_index < index && self.applied_before(node, pos) >= index {
                 true => format!(
                     "{node} compacts its log on disk up to index {index}, while its snapshot still \
-                 has the old state at index {state}"
+                 has the old state at index {applied_index}"
                 ),
                 false => text,
             };
-            return self.accuse_at(place, "§7", (Topic::Snapshot, text));
+            return self.blame_at(pos, "§7", (Topic::Snapshot, text));
         };
-        if let Some((other, chunks)) = self.began_with(node, state, event) {
+        if let Some((other, chunks)) = self.foreign_chunks(node, applied_index, event) {
             let noun = if chunks.len() == 1 { "chunk" } else { "chunks" };
             let text = (
                 Topic::Snapshot,
                 format!(
-                    "{text}: it had received {noun} {} of {other}'s snapshot at index {state}",
-                    list(chunks)
+                    "{text}: it had received {noun} {} of {other}'s snapshot at index {applied_index}",
+                    join_list(chunks)
                 ),
             );
-            return self.accuse_at(place, "figure 13", text);
+            return self.blame_at(pos, "figure 13", text);
         }
-        self.tell_of(Priority::SNAPSHOT_CHUNK, place, "§7", (Topic::Snapshot, text));
-        let wrong = |record: &Record| taken(record) && record.node == sender && state_index(record) != index;
-        let sent = self.film.tape().sender(event);
-        match (self.records(0, place).any(|(_, record)| wrong(record)), sent) {
-            (true, _) => self.taken_by(sender, index, place),
-            (false, Some(sent)) if self.had_applied(sender, sent) == state => {
+        self.add_line(Priority::SNAPSHOT_CHUNK, pos, "§7", (Topic::Snapshot, text));
+        let has_wrong_state =
+            |record: &Record| is_write(record) && record.node == sender && state_index(record) != index;
+        let sent = self.recording.trace().send_pos(event);
+        match (self.records(0, pos).any(|(_, record)| has_wrong_state(record)), sent) {
+            (true, _) => self.trace_snapshot_origin(sender, index, pos),
+            (false, Some(sent)) if self.applied_before(sender, sent) == applied_index => {
                 let text = format!(
                     "{sender} sends {node} a snapshot labelled index {index} that contains its \
-                 current state, at index {state}"
+                 current state, at index {applied_index}"
                 );
-                self.accuse_at(sent, "§7", text);
+                self.blame_at(sent, "§7", text);
             }
             (false, _) => {}
         }
     }
 
-    /// Chunks of different snapshots do not fit together. Returns who had sent the node chunks of one up to
-    /// `index` before this last chunk of another, and their numbers.
-    fn began_with(&self, node: NodeId, index: Index, last_piece: usize) -> Option<(NodeId, BTreeSet<u32>)> {
-        let own = |record: &Record| record.node == node;
+    /// Chunks of different snapshots must not be mixed. If the node had received chunks of the snapshot
+    /// at `index` before this last chunk of another, returns their sender and their numbers.
+    fn foreign_chunks(
+        &self,
+        node: NodeId,
+        index: Index,
+        last_chunk: usize,
+    ) -> Option<(NodeId, BTreeSet<u32>)> {
+        let is_on_node = |record: &Record| record.node == node;
         let chunk = |record: &Record| match (record.what, record.event().payload()) {
-            (What::Received(_), Some(Payload::InstallSnapshot { piece: piece @ 1.., .. })) => Some(piece),
+            (RecordKind::Received(_), Some(Payload::InstallSnapshot { piece: chunk_number @ 1.., .. })) => {
+                Some(chunk_number)
+            }
             _ => None,
         };
-        chunk(self.record(last_piece))?;
-        let started =
-            self.records(0, last_piece).rfind(|(_, record)| own(record) && record.what == What::Started);
-        let since = started.map_or(0, |(place, _)| place);
+        chunk(self.record(last_chunk))?;
+        let started = self
+            .records(0, last_chunk)
+            .rfind(|(_, record)| is_on_node(record) && record.what == RecordKind::Started);
+        let since = started.map_or(0, |(pos, _)| pos);
         let mut chunks = self
-            .records(since, last_piece)
-            .filter(|(_, record)| own(record) && record.event().log_index() == index)
+            .records(since, last_chunk)
+            .filter(|(_, record)| is_on_node(record) && record.event().log_index() == index)
             .filter_map(|(_, record)| Some((record.peer, chunk(record)?)))
             .peekable();
         let (sender, _) = *chunks.peek()?;
         Some((sender, chunks.filter(|(peer, _)| *peer == sender).map(|(_, chunk)| chunk).collect()))
     }
 
-    /// A leader must start again if a follower has lost the first pieces of a snapshot. Reports the last snapshot that a leader
-    /// has sent, if nothing follows it.
-    pub(super) fn sends_snapshot(&mut self, leader: NodeId, peer: NodeId) {
-        let way = |record: &Record, from, to| is_sent(record) && (record.node, record.peer) == (from, to);
-        let last = self.records(0, usize::MAX).rfind(|(_, record)| way(record, leader, peer));
-        let Some((place, sent)) = last else { return };
-        let Some(Payload::InstallSnapshot { last_index, piece }) = sent.event().payload() else { return };
-        let replies =
-            self.records(0, place).filter(|(_, record)| way(record, peer, leader) && is_piece_reply(record));
-        let held = replies.rev().find_map(|(_, reply)| match reply.event().payload() {
+    /// A leader must restart a snapshot transfer if the follower has lost the first chunks. Checks and
+    /// reports the leader's last message to the peer, if it is an InstallSnapshot.
+    pub(super) fn check_last_snapshot_send(&mut self, leader: NodeId, peer: NodeId) {
+        let is_sent_on =
+            |record: &Record, from, to| is_sent(record) && (record.node, record.peer) == (from, to);
+        let last = self.records(0, usize::MAX).rfind(|(_, record)| is_sent_on(record, leader, peer));
+        let Some((pos, sent)) = last else { return };
+        let Some(Payload::InstallSnapshot { last_index, piece: chunk_number }) = sent.event().payload()
+        else {
+            return;
+        };
+        let replies = self
+            .records(0, pos)
+            .filter(|(_, record)| is_sent_on(record, peer, leader) && is_chunk_reply(record));
+        let received = replies.rev().find_map(|(_, reply)| match reply.event().payload() {
             Some(Payload::Other { index, count }) if index == last_index => Some(count),
             _ => None,
         });
-        match held.filter(|held| held + 1 < piece) {
-            Some(held) => {
-                self.restart(peer, place);
+        match received.filter(|received| received + 1 < chunk_number) {
+            Some(received) => {
+                self.add_restart(peer, pos);
                 let text = format!(
-                    "{leader} sends {peer} chunk {piece} of its snapshot at index {last_index}, \
-                 although {peer} reported having {held} chunks"
+                    "{leader} sends {peer} chunk {chunk_number} of its snapshot at index {last_index}, \
+                 although {peer} reported having {received} chunks"
                 );
-                self.accuse_at(place, "figure 13", text);
+                self.blame_at(pos, "figure 13", text);
             }
             None => {
-                self.tell_of(
+                self.add_line(
                     Priority::SNAPSHOT_SENT,
-                    place,
+                    pos,
                     "§7",
                     format!("{leader} sends {peer} its snapshot at index {last_index}"),
                 );
@@ -243,16 +273,16 @@ impl Slice<'_> {
     }
 
     /// The last index that a node had applied when it sent a message.
-    fn had_applied(&self, node: NodeId, sent: usize) -> Index {
-        let applied = |record: &Record| record.node == node && record.what == What::Applied;
-        let last = self.records(0, sent).rfind(|(_, record)| applied(record));
+    fn applied_before(&self, node: NodeId, sent: usize) -> Index {
+        let is_apply = |record: &Record| record.node == node && record.what == RecordKind::Applied;
+        let last = self.records(0, sent).rfind(|(_, record)| is_apply(record));
         last.map_or(0, |(_, record)| record.event().log_index())
     }
 
-    /// The last index that a process restored from a snapshot, between its start at `since` and `place`.
-    pub(super) fn restored_before(&self, node: NodeId, since: usize, place: usize) -> Index {
-        let is = |record: &Record| record.node == node && record.what == What::Restored;
-        let found = self.records(since, place).rfind(|(_, record)| is(record));
+    /// The last index that a process restored from a snapshot, between its start at `since` and `pos`.
+    pub(super) fn restored_before(&self, node: NodeId, since: usize, pos: usize) -> Index {
+        let is_restore = |record: &Record| record.node == node && record.what == RecordKind::Restored;
+        let found = self.records(since, pos).rfind(|(_, record)| is_restore(record));
         found.map_or(0, |(_, record)| record.event().log_index())
     }
 }

@@ -1,96 +1,117 @@
 //! Explains a leadership transfer (thesis §3.10): its request, its TimeoutNow, and why it does not complete.
 
-use crate::recording::tape::{receives, sends};
-use crate::why::format::{occasion, votes};
+use crate::recording::indexed_trace::{receives, sends};
+use crate::why::explainer::{Explainer, Topic};
+use crate::why::format::{format_trigger, is_voter_in};
 use crate::why::priority::Priority;
-use crate::why::slice::{Slice, Topic};
 use whitewater_check::types::NodeId;
-use whitewater_sim::administered::Administered;
+use whitewater_sim::admin_requests::AdminEvent;
+use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::Record;
-use whitewater_sim::words::Transferred;
 
-const TRANSFER: &str = "thesis §3.10";
+const TRANSFER_SECTION: &str = "thesis §3.10";
 
-impl Slice<'_> {
+impl Explainer<'_> {
     /// Adds the last request for a transfer to this target that the node at this position has received.
-    pub(super) fn transfer_request(&mut self, to: NodeId, place: usize) {
-        let node = self.record(place).node;
-        let is = |record: &Record| record.node == node && record.event() == TraceEvent::TransferAsked { to };
-        if let Some((asked, _)) = self.records(0, place + 1).rfind(|(_, record)| is(record)) {
-            self.admin_request(asked);
+    pub(super) fn add_transfer_request(&mut self, to: NodeId, pos: usize) {
+        let node = self.record(pos).node;
+        let is_request =
+            |record: &Record| record.node == node && record.event() == TraceEvent::TransferAsked { to };
+        if let Some((request, _)) = self.records(0, pos + 1).rfind(|(_, record)| is_request(record)) {
+            self.add_admin_request(request);
         }
     }
 
-    /// Adds the sending of a TimeoutNow.
-    pub(super) fn timeout_now(&mut self, priority: Priority, sent: usize) {
+    /// Adds a line for the TimeoutNow sent at this position.
+    pub(super) fn add_timeout_now(&mut self, priority: Priority, sent: usize) {
         let Record { node, peer, .. } = *self.record(sent);
         let text = format!("{node} sends TimeoutNow to transfer leadership to {peer}");
-        self.tell_of(priority, sent, "", (Topic::Transfer, text));
+        self.add_line(priority, sent, "", (Topic::Transfer, text));
     }
 
-    pub(super) fn stuck_transfer(&mut self, since: usize) {
-        let refusal = Administered::TransferEnded(Transferred::Refused);
-        let Some(place) = self.open_request(Administered::TransferAsked, refusal, since) else { return };
-        let Record { node: leader, peer: target, .. } = *self.record(place);
-        self.removed_target(place);
-        let later = self.records(place, usize::MAX);
-        let mut orders = later.filter(|(_, record)| record.peer == leader && receives(record, "TimeoutNow"));
-        if let Some((arrival, _)) = orders.next() {
-            return self.takes_over(arrival, target);
+    pub(super) fn check_stuck_transfer(&mut self, since: usize) {
+        let refusal = AdminEvent::TransferEnded(Transferred::Refused);
+        let Some(pos) = self.find_stuck_request(AdminEvent::TransferAsked, refusal, since) else { return };
+        let Record { node: leader, peer: target, .. } = *self.record(pos);
+        self.add_target_removal(pos);
+        let later = self.records(pos, usize::MAX);
+        let mut timeout_nows =
+            later.filter(|(_, record)| record.peer == leader && receives(record, "TimeoutNow"));
+        if let Some((arrival, _)) = timeout_nows.next() {
+            return self.check_transfer_election(arrival, target);
         }
-        let last_index = |moment| self.film.frame(leader, moment).last_index;
-        if self.reports(place, refusal) {
-            self.accuse_at(place, TRANSFER, format!("{leader} rejects the leadership transfer to {target}"));
-        } else if let Some(ready) = self.caught_up(target, place, last_index) {
+        let last_index = |moment| self.recording.state(leader, moment).last_index;
+        if self.step_reports(pos, refusal) {
+            self.blame_at(
+                pos,
+                TRANSFER_SECTION,
+                format!("{leader} rejects the leadership transfer to {target}"),
+            );
+        } else if let Some(ready) = self.caught_up_pos(target, pos, last_index) {
             let text = format!("{leader} sends no TimeoutNow, although {target} has acked its whole log");
-            self.accuse_at(ready, TRANSFER, text);
+            self.blame_at(ready, TRANSFER_SECTION, text);
         }
     }
 
     /// Adds the step in which the target of the transfer requested at this position stopped being a voter.
-    pub(super) fn removed_target(&mut self, request: usize) {
+    pub(super) fn add_target_removal(&mut self, request: usize) {
         let Record { node, peer, .. } = *self.record(request);
-        let (film, before) = (self.film, self.film.before(request));
-        let is_voter = |moment| votes(film.frame(node, moment).members, peer);
+        let (recording, before) = (self.recording, self.recording.moment_before(request));
+        let is_voter = |moment| is_voter_in(recording.state(node, moment).members, peer);
         let removed = self.steps_of(node).find(|moment| *moment > before && !is_voter(*moment));
         if let Some(moment) = removed.filter(|_| is_voter(before)) {
-            let used = self.sourced(node, film.frame(node, moment).members, moment);
-            let text = format!("{node} removes transfer target {peer} from the voters: it adopts {used}");
-            self.tell(Priority::REQUEST_OBSTACLE, node, moment, TRANSFER, (Topic::Configuration, text));
+            let config = self.describe_config(node, recording.state(node, moment).members, moment);
+            let text = format!("{node} removes transfer target {peer} from the voters: it adopts {config}");
+            self.add_step_line(
+                Priority::REQUEST_OBSTACLE,
+                node,
+                moment,
+                TRANSFER_SECTION,
+                (Topic::Configuration, text),
+            );
         }
     }
 
     /// The target must start an election at once, and voters must treat it as a transfer.
-    fn takes_over(&mut self, arrival: usize, target: NodeId) {
-        let (film, order) = (self.film, self.record(arrival));
-        let Some(sent) = film.tape().sender(arrival) else { return };
-        self.timeout_now(Priority::STUCK_TRANSFER_STEP, sent);
-        if order.node != target {
-            let text = format!("{} sends TimeoutNow to {} instead of {target}", order.peer, order.node);
-            return self.accuse_at(sent, TRANSFER, (Topic::Transfer, text));
+    fn check_transfer_election(&mut self, arrival: usize, target: NodeId) {
+        let (recording, timeout_now) = (self.recording, self.record(arrival));
+        let Some(sent) = recording.trace().send_pos(arrival) else { return };
+        self.add_timeout_now(Priority::STUCK_TRANSFER_STEP, sent);
+        if timeout_now.node != target {
+            let text =
+                format!("{} sends TimeoutNow to {} instead of {target}", timeout_now.peer, timeout_now.node);
+            return self.blame_at(sent, TRANSFER_SECTION, (Topic::Transfer, text));
         }
-        let term = film.frame(target, film.end_of(order.step, target)).term;
-        if term <= order.term.into() {
-            let polls = film.tape().of_step(order.step).any(|(_, record)| sends(record, "PreVote"));
-            let what = if polls { "a pre-vote instead of an election" } else { "no election" };
-            return self.accuse_at(arrival, TRANSFER, format!("{target} starts {what}{}", occasion(order)));
+        let term = recording.state(target, recording.step_end(timeout_now.step, target)).term;
+        if term <= timeout_now.term.into() {
+            let starts_pre_vote =
+                recording.trace().step_records(timeout_now.step).any(|(_, record)| sends(record, "PreVote"));
+            let started = if starts_pre_vote { "a pre-vote instead of an election" } else { "no election" };
+            return self.blame_at(
+                arrival,
+                TRANSFER_SECTION,
+                format!("{target} starts {started}{}", format_trigger(timeout_now)),
+            );
         }
-        let text = format!("{target} starts an election for term {term}{}", occasion(order));
-        self.tell_of(Priority::STUCK_TRANSFER_STEP, arrival, TRANSFER, (Topic::Vote, text));
+        let text = format!("{target} starts an election for term {term}{}", format_trigger(timeout_now));
+        self.add_line(Priority::STUCK_TRANSFER_STEP, arrival, TRANSFER_SECTION, (Topic::Vote, text));
         let ignored = self.records(arrival, usize::MAX).find(|(_, record)| {
             (record.peer, record.term.into()) == (target, term)
                 && receives(record, "RequestVote")
-                && film.frame(record.node, film.end_of(record.step, record.node)).term < term
-                && !film.tape().of_step(record.step).any(|(_, reply)| reply.granted() == Some(true))
+                && recording.state(record.node, recording.step_end(record.step, record.node)).term < term
+                && !recording
+                    .trace()
+                    .step_records(record.step)
+                    .any(|(_, reply)| reply.granted() == Some(true))
         });
-        if let Some((place, record)) = ignored {
+        if let Some((pos, record)) = ignored {
             let text = format!(
                 "{} stays with its leader{}: the request is not marked as a transfer, or the mark is ignored",
                 record.node,
-                occasion(record)
+                format_trigger(record)
             );
-            self.accuse_at(place, TRANSFER, text);
+            self.blame_at(pos, TRANSFER_SECTION, text);
         }
     }
 }

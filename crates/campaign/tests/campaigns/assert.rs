@@ -1,20 +1,20 @@
-//! What a plain test hears when its system does not hold.
+//! Tests of the panic message that `Trial::assert_holds` gives for each kind of failure.
 
 use std::fs;
 use std::panic::catch_unwind;
 use std::path::Path;
 use std::process::Command;
-use whitewater_campaign::assert::{SEEDS, Trial};
+use whitewater_campaign::test_api::{SEEDS_ENV_VAR, Trial};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
 use whitewater_systems::SYSTEMS;
 
-/// A story with these additions, in a file of its own.
-fn story(name: &str, body: &str) -> String {
+/// Writes a scenario file with the given extra JSON fields, and returns its path.
+fn write_scenario(name: &str, extra_fields: &str) -> String {
     let text = format!(
         r#"{{ "version": 1, "name": "{name}", "about": "For a test.", "nodes": 3, "run_for": "1s",
         "network": {{ "latency": {{ "uniform": ["1ms", "40ms"] }}, "loss": 0.2, "duplicate": 0.3, "reorder": 0.3 }},
-        "clients": [{{ "count": 2, "think": "20ms", "keys": 2, "reads": 0.2, "timeout": "200ms" }}], {body} }}"#
+        "clients": [{{ "count": 2, "think": "20ms", "keys": 2, "reads": 0.2, "timeout": "200ms" }}], {extra_fields} }}"#
     );
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}.json", std::process::id()));
     fs::write(&path, text).expect("the story can be written");
@@ -23,8 +23,8 @@ fn story(name: &str, body: &str) -> String {
 
 const CAPSULES: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/capsules");
 
-/// What the panic says; empty when everything held.
-fn heard(scenario: &str) -> String {
+/// Runs a trial of the scenario. Returns its panic message, or an empty string if it passed.
+fn failure_message(scenario: &str) -> String {
     let runner = SYSTEMS[0].runner;
     let trial =
         Trial::new(SYSTEMS[0].name, runner, scenario).seeds(1..=60).capsules(CAPSULES).command("mine");
@@ -37,45 +37,51 @@ fn heard(scenario: &str) -> String {
     }
 }
 
+/// Run by name in `non_numeric_seeds_environment_variable_is_rejected`.
 #[test]
 fn nothing_when_everything_holds() {
-    let path = story("holds", r#""expect": [{ "committed_at_least": 1 }]"#);
+    let path = write_scenario("holds", r#""expect": [{ "committed_at_least": 1 }]"#);
     // On this network, some seeds commit no client command in the first second.
     fs::write(&path, fs::read_to_string(&path).unwrap().replace(r#""1s""#, r#""3s""#)).unwrap();
-    assert_eq!(heard(&path), "");
-    assert_eq!(heard("campaign/small"), "", "a built-in scenario needs no file");
+    assert_eq!(failure_message(&path), "");
+    assert_eq!(failure_message("campaign/small"), "", "a built-in scenario needs no file");
 }
 
 #[test]
-fn the_facts_of_a_violation_and_how_to_run_it_again() {
-    let path = story("violates", r#""system": { "whitewater": { "bug": "truncates-matching" } }"#);
-    let message = heard(&path);
-    let last = message.lines().last().unwrap_or_default();
-    let file = last.strip_prefix("reproduce: mine replay ").unwrap_or_else(|| panic!("{message}"));
-    assert!(file.starts_with(CAPSULES), "{message}");
-    let text = fs::read_to_string(file).expect("the capsule is there");
-    let capsule = Scenario::parse(file, &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]));
-    let found = capsule.found().expect("it says what was found");
+fn violation_is_reported_with_facts_and_a_replay_command() {
+    let path = write_scenario("violates", r#""system": { "whitewater": { "bug": "truncates-matching" } }"#);
+    let message = failure_message(&path);
+    let last_line = message.lines().last().unwrap_or_default();
+    let capsule_path =
+        last_line.strip_prefix("reproduce: mine replay ").unwrap_or_else(|| panic!("{message}"));
+    assert!(capsule_path.starts_with(CAPSULES), "{message}");
+    let text = fs::read_to_string(capsule_path).expect("the capsule is there");
+    let capsule = Scenario::parse(capsule_path, &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
+    let recorded = capsule.recorded_failure().expect("it says what was found");
     let Seeds::Fixed(seed) = capsule.seeds() else { panic!("a capsule is one run") };
     let verdict = (SYSTEMS[0].runner)().run(capsule.plan(seed), &Settings::default()).expect("it runs");
     assert_eq!(
-        (verdict.digest, verdict.found().next().map(|one| one.property)),
-        (found.digest, Some(found.property))
+        (verdict.digest, verdict.violations().next().map(|finding| finding.property)),
+        (recorded.digest, Some(recorded.property))
     );
     assert!((1..=60).contains(&seed) && message.contains(&format!("seed {seed}\n    step ")), "{message}");
     assert!(message.contains("of 60 seeds violate a property"), "{message}");
 }
 
 #[test]
-fn a_stall_leaves_a_capsule_as_well() {
-    let message = heard(&story("stalls", r#""system": { "whitewater": { "bug": "waits-for-everybody" } }"#));
-    let last = message.lines().last().unwrap_or_default();
-    assert!(last.starts_with(&format!("reproduce: mine replay {CAPSULES}/progress-")), "{message}");
+fn liveness_failure_writes_a_capsule() {
+    let message = failure_message(&write_scenario(
+        "stalls",
+        r#""system": { "whitewater": { "bug": "waits-for-everybody" } }"#,
+    ));
+    let last_line = message.lines().last().unwrap_or_default();
+    assert!(last_line.starts_with(&format!("reproduce: mine replay {CAPSULES}/progress-")), "{message}");
 }
 
 #[test]
-fn an_expectation_that_one_run_does_not_meet() {
-    let message = heard(&story("unmet", r#""expect": [{ "committed_at_least": 1000000 }]"#));
+fn unmet_expectation_is_reported_with_count_and_first_seed() {
+    let message =
+        failure_message(&write_scenario("unmet", r#""expect": [{ "committed_at_least": 1000000 }]"#));
     assert!(
         message.contains("60 of 60 seeds miss an expectation") && message.contains(", seed 1\n"),
         "{message}"
@@ -84,24 +90,25 @@ fn an_expectation_that_one_run_does_not_meet() {
 }
 
 #[test]
-fn what_no_run_has_seen() {
-    let message = heard(&story("unseen", r#""expect": [{ "sometimes": "term > 1000" }]"#));
+fn sometimes_expectation_that_no_run_meets_is_reported() {
+    let message = failure_message(&write_scenario("unseen", r#""expect": [{ "sometimes": "term > 1000" }]"#));
     assert!(message.contains("no run met `sometimes term > 1000`"), "{message}");
     assert!(message.ends_with("--seeds 1..60\n"), "{message}");
 }
 
 #[test]
-fn why_a_system_cannot_run_it() {
-    let message = heard(&story("refused", r#""system": { "noraft": { "bug": "no-such-bug" } }"#));
+fn unknown_bug_and_missing_scenario_file_are_reported() {
+    let message =
+        failure_message(&write_scenario("refused", r#""system": { "noraft": { "bug": "no-such-bug" } }"#));
     assert!(message.contains("no bug `no-such-bug`"), "{message}");
-    assert!(heard("no/such/file.json").starts_with("no/such/file.json: "), "the path comes first");
+    assert!(failure_message("no/such/file.json").starts_with("no/such/file.json: "), "the path comes first");
 }
 
 #[test]
-fn that_the_environment_does_not_name_a_number() {
-    let mut test = Command::new(std::env::current_exe().expect("this test has a file"));
-    test.args(["--exact", "assert::nothing_when_everything_holds"]).env(SEEDS, "many");
-    let output = String::from_utf8(test.output().expect("it starts").stdout).expect("it is text");
+fn non_numeric_seeds_environment_variable_is_rejected() {
+    let mut command = Command::new(std::env::current_exe().expect("this test has a file"));
+    command.args(["--exact", "assert::nothing_when_everything_holds"]).env(SEEDS_ENV_VAR, "many");
+    let output = String::from_utf8(command.output().expect("it starts").stdout).expect("it is text");
     assert!(
         output.contains("WHITEWATER_SEEDS is") && output.contains("such as WHITEWATER_SEEDS=5000"),
         "{output}"
@@ -109,7 +116,7 @@ fn that_the_environment_does_not_name_a_number() {
 }
 
 #[test]
-fn what_the_methods_change_is_also_there_as_fields() {
+fn trial_builder_matches_struct_literal() {
     let runner = SYSTEMS[0].runner;
     let trial = Trial {
         system: "mine",

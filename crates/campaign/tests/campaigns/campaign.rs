@@ -1,11 +1,11 @@
-//! Campaigns over a system that does what its seed says, so that every kind of result can be had at will.
+//! Tests of campaign summaries, using a mock runner whose result is determined by the seed.
 
-use crate::obedient::{OBEDIENT, SCENARIO, values};
+use crate::mock_runner::{MOCK_RUNNER, SCENARIO, values};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::run::{How, News, run};
+use whitewater_campaign::run::{RunEvent, RunOptions, run};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_campaign::summary::{PerRun, Standing, Summary};
+use whitewater_campaign::summary::{PerRunHistograms, ScenarioStatus, Summary};
 use whitewater_check::markers::Marker;
 use whitewater_check::property::Property;
 use whitewater_scenario::family::Family;
@@ -14,215 +14,227 @@ use whitewater_scenario::plan::{Bound, Expect, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
-use whitewater_sim::verdict::Measured;
+use whitewater_sim::verdict::ExpectationResult;
 
-fn campaign(ranges: &[&str], threads: usize, twice: bool) -> Vec<Summary> {
+fn run_campaign(ranges: &[&str], threads: usize, run_twice: bool) -> Vec<Summary> {
     let scenario = Scenario::parse("made-up.json", SCENARIO).expect("it is a scenario");
     let overrides = Overrides::default();
     let batch = |range: &&str| Batch {
         scenario: &scenario,
         seeds: range.parse().expect("it is a range"),
         overrides: &overrides,
-        runner: OBEDIENT,
+        runner: MOCK_RUNNER,
     };
     let batches: Vec<Batch<'_>> = ranges.iter().map(batch).collect();
-    let how = How { settings: Settings::default(), twice, tells_why: true, threads };
-    run(&batches, &how, &AtomicBool::new(false), &mut |_| {})
+    let options = RunOptions { settings: Settings::default(), twice: run_twice, tells_why: true, threads };
+    run(&batches, &options, &AtomicBool::new(false), &mut |_| {})
 }
 
 #[test]
-fn a_summary_counts_and_keeps_the_lowest_of_each_kind() {
-    let [summary] = &campaign(&["1..30"], 1, false)[..] else { panic!("one batch, one summary") };
+fn summary_counts_outcomes_and_keeps_lowest_seed_of_each() {
+    let [summary] = &run_campaign(&["1..30"], 1, false)[..] else { panic!("one batch, one summary") };
     assert_eq!((summary.totals.runs, summary.held, summary.violated, summary.unmet), (30, 24, 3, 3));
     assert_eq!((summary.totals.steps, summary.totals.commits, summary.nodes), (90, 60, (3, 5)));
     assert_eq!(summary.totals.markers.count(Marker::Crashes), 30);
     assert_eq!(summary.violation.as_ref().map(|verdict| verdict.seed), Some(3));
     assert_eq!(summary.missed.as_ref().map(|verdict| verdict.seed), Some(7));
-    let found = |property| summary.found.get(&property).map(|found| (found.runs, found.seed));
-    assert_eq!(found(Property::LogMatching), Some((3, 3)));
-    assert_eq!(found(Property::Monotonicity), Some((3, 3)));
-    assert_eq!(found(Property::Audit), None);
+    let runs_and_seed =
+        |property| summary.found.get(&property).map(|runs_and_seed| (runs_and_seed.runs, runs_and_seed.seed));
+    assert_eq!(runs_and_seed(Property::LogMatching), Some((3, 3)));
+    assert_eq!(runs_and_seed(Property::Monotonicity), Some((3, 3)));
+    assert_eq!(runs_and_seed(Property::Audit), None);
     let (_, sometimes) = summary.expectations.first_key_value().unwrap();
     assert_eq!((sometimes.met, sometimes.first_met, sometimes.unmet), (3, Some(5), 27));
-    assert_eq!(summary.standing(), Standing::Violated);
+    assert_eq!(summary.status(), ScenarioStatus::Violated);
 }
 
 #[test]
-fn failures_have_their_whole_trace_and_the_rest_has_none() {
-    let summary = &campaign(&["1..30"], 2, false)[0];
+fn only_failed_runs_keep_their_trace() {
+    let summary = &run_campaign(&["1..30"], 2, false)[0];
     assert_eq!(summary.violation.as_ref().map(|verdict| verdict.trace.len()), Some(1));
     assert_eq!(summary.missed.as_ref().map(|verdict| verdict.trace.len()), Some(1));
-    let held = &campaign(&["1..1"], 1, false)[0];
-    assert_eq!(held.only.as_ref().map(|verdict| verdict.trace.len()), Some(0));
+    let passed = &run_campaign(&["1..1"], 1, false)[0];
+    assert_eq!(passed.only.as_ref().map(|verdict| verdict.trace.len()), Some(0));
 }
 
 #[test]
-fn the_product_does_not_depend_on_threads() {
+fn summaries_do_not_depend_on_thread_count() {
     let ranges = ["1..19", "21..40", "0..0", "18446744073709551600..18446744073709551615", "100..150"];
-    let one = format!("{:?}", campaign(&ranges, 1, true));
+    let single_threaded = format!("{:?}", run_campaign(&ranges, 1, true));
     for threads in [2, 3, 8] {
-        assert_eq!(format!("{:?}", campaign(&ranges, threads, true)), one);
+        assert_eq!(format!("{:?}", run_campaign(&ranges, threads, true)), single_threaded);
     }
 }
 
 #[test]
-fn sometimes_is_judged_over_all_seeds_but_not_over_one() {
-    let standing = |range| campaign(&[range], 2, false)[0].standing();
-    assert_eq!(standing("4..6"), Standing::Held);
-    assert_eq!(standing("8..9"), Standing::Unmet);
-    assert_eq!(standing("8..8"), Standing::Held);
-    let never = &campaign(&["8..9"], 1, false)[0];
-    assert_eq!(never.never_met().collect::<Vec<_>>(), ["sometimes five"]);
+fn sometimes_expectation_is_evaluated_only_over_multiple_seeds() {
+    let status = |range| run_campaign(&[range], 2, false)[0].status();
+    assert_eq!(status("4..6"), ScenarioStatus::Held);
+    assert_eq!(status("8..9"), ScenarioStatus::Unmet);
+    assert_eq!(status("8..8"), ScenarioStatus::Held);
+    let unmet = &run_campaign(&["8..9"], 1, false)[0];
+    assert_eq!(unmet.never_met().collect::<Vec<_>>(), ["sometimes five"]);
 }
 
 #[test]
-fn faults_and_ends_and_values_are_added_up() {
-    let summary = &campaign(&["1..30"], 2, false)[0];
+fn summary_aggregates_faults_stalls_and_measurements() {
+    let summary = &run_campaign(&["1..30"], 2, false)[0];
     let faults: Vec<_> = summary.totals.faults_by_kind().collect();
     assert_eq!(faults, [(Family::Crash, 30), (Family::Ring, 30)]);
     assert_eq!((summary.totals.stalled, summary.totals.impossible), (4, 3));
     assert_eq!(summary.measures[&Measure::ElectionTime], values((1..=30).chain([1_000; 30])));
     assert_eq!(summary.measures.len(), 1);
-    assert_eq!(summary.per_run, PerRun { steps: values([3; 30]), commits: values([2; 30]) });
+    assert_eq!(summary.per_run, PerRunHistograms { steps: values([3; 30]), commits: values([2; 30]) });
 }
 
-/// How a scenario stands whose median of so many values of seeds 1 to 3 has this bound.
-fn bounded(free: bool, bound: Bound, seeds: &[u64]) -> (Standing, Vec<(usize, bool)>) {
+/// Summarises the given runs of a three-seed campaign with a bound on the median election time.
+/// Returns the campaign's status, and the index and result of each bound that was evaluated.
+fn check_median_bound(free_seed: bool, bound: Bound, seeds: &[u64]) -> (ScenarioStatus, Vec<(usize, bool)>) {
     let scenario = Scenario::parse("made-up.json", SCENARIO).expect("it is a scenario");
-    let mut plan = Plan { free, ..scenario.plan(1) };
+    let mut plan = Plan { free: free_seed, ..scenario.plan(1) };
     plan.expect = vec![
         Expect::LeaderWithin(5),
         Expect::Measured { measure: Measure::ElectionTime, percent: 50, bound },
     ];
-    let mut summary = Summary::of_plan(SeedRange::new(1, 3).expect("there are such seeds"), &plan);
+    let mut summary = Summary::for_plan(SeedRange::new(1, 3).expect("there are such seeds"), &plan);
     for &seed in seeds {
         let overrides = Overrides::default();
         let batch = Batch {
             scenario: &scenario,
-            seeds: SeedRange::one(seed),
+            seeds: SeedRange::single(seed),
             overrides: &overrides,
-            runner: OBEDIENT,
+            runner: MOCK_RUNNER,
         };
         let mut verdict =
             (batch.runner)().run(batch.plan(seed), &Settings::default()).expect("it has the bug");
-        let own = Measured { held: false, over_seeds: free, ..verdict.expected[0].clone() };
-        verdict.expected = vec![Measured { held: true, over_seeds: false, ..own.clone() }, own];
+        let unmet_result =
+            ExpectationResult { held: false, over_seeds: free_seed, ..verdict.expected[0].clone() };
+        verdict.expected =
+            vec![ExpectationResult { held: true, over_seeds: false, ..unmet_result.clone() }, unmet_result];
         summary.add(verdict);
     }
-    (summary.standing(), summary.bounded().map(|(place, bound)| (place, bound.held)).collect())
+    (summary.status(), summary.bound_results().map(|(index, bound)| (index, bound.held)).collect())
 }
 
 #[test]
-fn bounds_of_a_free_scenario_are_held_against_the_values_of_all_runs() {
-    let all = [2, 3, 1];
-    assert_eq!(bounded(true, Bound::AtMost(3), &[2, 1]), (Standing::Unfinished, vec![]));
-    let (standing, judged) = bounded(true, Bound::AtMost(2), &all);
-    assert_eq!(judged, [(1, false)], "the median of 1, 2, 3 and three times 1,000 is 3");
-    assert_eq!(standing, Standing::Violated, "seed 3 violates, which is graver");
-    assert_eq!(bounded(true, Bound::AtMost(3), &all).1, [(1, true)]);
-    assert_eq!(bounded(true, Bound::AtLeast(4), &all).1, [(1, false)]);
-    assert_eq!(bounded(false, Bound::AtMost(2), &all).1, [], "a story is judged run by run");
+fn bounds_of_unseeded_scenario_use_measurements_of_all_runs() {
+    let all_seeds = [2, 3, 1];
+    assert_eq!(check_median_bound(true, Bound::AtMost(3), &[2, 1]), (ScenarioStatus::Unfinished, vec![]));
+    let (status, bound_results) = check_median_bound(true, Bound::AtMost(2), &all_seeds);
+    assert_eq!(bound_results, [(1, false)], "the median of 1, 2, 3 and three times 1,000 is 3");
+    assert_eq!(status, ScenarioStatus::Violated, "seed 3 violates, which is graver");
+    assert_eq!(check_median_bound(true, Bound::AtMost(3), &all_seeds).1, [(1, true)]);
+    assert_eq!(check_median_bound(true, Bound::AtLeast(4), &all_seeds).1, [(1, false)]);
+    assert_eq!(check_median_bound(false, Bound::AtMost(2), &all_seeds).1, [], "a story is judged run by run");
 }
 
 #[test]
-fn a_bound_that_is_not_kept_is_an_expectation_that_is_not_met() {
-    let whole = |bound| bounded(true, bound, &[1, 2, 2]);
-    assert_eq!(whole(Bound::AtMost(2)), (Standing::Held, vec![(1, true)]), "no run met it by itself");
-    assert_eq!(whole(Bound::AtMost(1)), (Standing::Unmet, vec![(1, false)]));
+fn exceeded_bound_counts_as_unmet_expectation() {
+    let check_bound = |bound| check_median_bound(true, bound, &[1, 2, 2]);
+    assert_eq!(
+        check_bound(Bound::AtMost(2)),
+        (ScenarioStatus::Held, vec![(1, true)]),
+        "no run met it by itself"
+    );
+    assert_eq!(check_bound(Bound::AtMost(1)), (ScenarioStatus::Unmet, vec![(1, false)]));
 }
 
 #[test]
-fn a_seed_that_differs_from_itself_is_found_with_its_step() {
-    // One thread: with two, seed 20 might be the first run of the second, and then nothing has gone before it.
-    let summary = &campaign(&["4..25"], 1, true)[0];
+fn nondeterministic_seed_is_reported_with_divergence_step() {
+    // Use one thread. With two, seed 20 could be a runner's first run, and its digest only
+    // differs after earlier runs.
+    let summary = &run_campaign(&["4..25"], 1, true)[0];
     let difference = summary.difference.unwrap();
     assert_eq!((summary.differing, difference.seed, difference.step), (1, 20, Some(2)));
-    assert_eq!(summary.standing(), Standing::Differs);
-    assert_eq!(campaign(&["4..25"], 1, false)[0].differing, 0);
+    assert_eq!(summary.status(), ScenarioStatus::Differs);
+    assert_eq!(run_campaign(&["4..25"], 1, false)[0].differing, 0);
 }
 
 #[test]
-fn a_lone_run_keeps_its_verdict_and_its_own_digest() {
-    let summary = &campaign(&["8..8"], 1, false)[0];
+fn single_run_campaign_keeps_its_verdict_and_digest() {
+    let summary = &run_campaign(&["8..8"], 1, false)[0];
     assert_eq!(summary.digest, 56);
     assert_eq!(summary.only.as_ref().map(|verdict| verdict.seed), Some(8));
-    assert!(campaign(&["8..9"], 1, false)[0].only.is_none());
+    assert!(run_campaign(&["8..9"], 1, false)[0].only.is_none());
 }
 
 #[test]
-fn a_raised_flag_ends_a_campaign_with_what_there_is() {
+fn abort_flag_stops_campaign_with_partial_results() {
     let scenario = Scenario::parse("made-up.json", SCENARIO).unwrap();
     let seeds = SeedRange::new(100, u64::MAX).unwrap();
-    let batch = Batch { scenario: &scenario, seeds, overrides: &Overrides::default(), runner: OBEDIENT };
+    let batch = Batch { scenario: &scenario, seeds, overrides: &Overrides::default(), runner: MOCK_RUNNER };
     let abort = AtomicBool::new(false);
-    let how = How { settings: Settings::default(), twice: false, tells_why: true, threads: 2 };
-    let mut last = 0;
-    let summaries = run(&[batch], &how, &abort, &mut |news| match news {
-        News::Run { done, .. } => {
-            last = done;
+    let options = RunOptions { settings: Settings::default(), twice: false, tells_why: true, threads: 2 };
+    let mut runs_done = 0;
+    let summaries = run(&[batch], &options, &abort, &mut |event| match event {
+        RunEvent::Run { done, .. } => {
+            runs_done = done;
             abort.store(done >= 10, Ordering::Relaxed);
         }
-        News::Leg(..) => panic!("the leg cannot be through"),
+        RunEvent::Leg(..) => panic!("the leg cannot be through"),
     });
-    assert!(last >= 10);
-    assert_eq!(u128::from(summaries[0].totals.runs), last);
+    assert!(runs_done >= 10);
+    assert_eq!(u128::from(summaries[0].totals.runs), runs_done);
     assert!(!summaries[0].is_complete());
 }
 
 #[test]
-fn legs_are_told_in_their_order() {
+fn finished_batches_are_reported_in_input_order() {
     let scenario = Scenario::parse("made-up.json", SCENARIO).unwrap();
     let overrides = Overrides::default();
     let batch = |count| Batch {
         scenario: &scenario,
         seeds: SeedRange::new(1, count).unwrap(),
         overrides: &overrides,
-        runner: OBEDIENT,
+        runner: MOCK_RUNNER,
     };
     let batches = [batch(50), batch(1), batch(1), batch(9)];
-    let how = How { settings: Settings::default(), twice: false, tells_why: true, threads: 4 };
-    let mut told = Vec::new();
-    run(&batches, &how, &AtomicBool::new(false), &mut |news| {
-        if let News::Leg(number, summary) = news {
-            told.push((number, summary.totals.runs));
+    let options = RunOptions { settings: Settings::default(), twice: false, tells_why: true, threads: 4 };
+    let mut finished = Vec::new();
+    run(&batches, &options, &AtomicBool::new(false), &mut |event| {
+        if let RunEvent::Leg(index, summary) = event {
+            finished.push((index, summary.totals.runs));
         }
     });
-    assert_eq!(told, [(0, 50), (1, 1), (2, 1), (3, 9)]);
+    assert_eq!(finished, [(0, 50), (1, 1), (2, 1), (3, 9)]);
 }
 
 #[test]
-fn a_panic_of_the_program_itself_comes_through() {
-    let panicked = std::panic::catch_unwind(|| campaign(&["90..200"], 2, false));
+fn runner_panic_propagates_to_caller() {
+    let panicked = std::panic::catch_unwind(|| run_campaign(&["90..200"], 2, false));
     assert!(panicked.is_err(), "seed 99 must panic");
 }
 
 #[test]
-fn another_system_takes_nothing_of_the_old_one_but_the_bug() {
+fn system_override_drops_options_but_keeps_bug() {
     let scenario = Scenario::parse("made-up.json", SCENARIO).unwrap();
     let plan = |system: Option<&str>, bug: Option<&str>| {
         let overrides = Overrides { system: system.map(str::to_owned), bug: bug.map(str::to_owned) };
-        Batch { scenario: &scenario, seeds: SeedRange::one(1), overrides: &overrides, runner: OBEDIENT }
+        Batch { scenario: &scenario, seeds: SeedRange::single(1), overrides: &overrides, runner: MOCK_RUNNER }
             .plan(1)
     };
-    let plain = plan(None, None);
+    let default_plan = plan(None, None);
     assert_eq!(
-        (plain.system.name.as_str(), plain.system.options.len(), plain.drawn.len()),
+        (default_plan.system.name.as_str(), default_plan.system.options.len(), default_plan.drawn.len()),
         ("whitewater", 1, 1)
     );
-    assert_eq!(plain.system.bug.as_deref(), Some("a-bug"));
-    let other = plan(Some("other"), None);
-    assert_eq!((other.system.name.as_str(), other.system.options.len(), other.drawn.len()), ("other", 0, 0));
-    assert_eq!(other.system.bug.as_deref(), Some("a-bug"));
+    assert_eq!(default_plan.system.bug.as_deref(), Some("a-bug"));
+    let other_plan = plan(Some("other"), None);
+    assert_eq!(
+        (other_plan.system.name.as_str(), other_plan.system.options.len(), other_plan.drawn.len()),
+        ("other", 0, 0)
+    );
+    assert_eq!(other_plan.system.bug.as_deref(), Some("a-bug"));
     assert_eq!(plan(Some("other"), Some("b-bug")).system.bug.as_deref(), Some("b-bug"));
 }
 
 #[test]
-fn a_system_says_beforehand_what_it_cannot_run() {
+fn unsupported_bug_is_rejected_before_campaign_starts() {
     let scenario = Scenario::parse("made-up.json", SCENARIO).unwrap();
     let refusal = |bug: Option<&str>| {
         let overrides = Overrides { system: None, bug: bug.map(str::to_owned) };
-        Batch { scenario: &scenario, seeds: SeedRange::one(1), overrides: &overrides, runner: OBEDIENT }
-            .refusal()
+        Batch { scenario: &scenario, seeds: SeedRange::single(1), overrides: &overrides, runner: MOCK_RUNNER }
+            .unsupported_reason()
     };
     assert_eq!(refusal(Some("unknown")), Some(Unsupported("no such bug".to_owned())));
     assert_eq!(refusal(None), None);
@@ -232,7 +244,7 @@ fn a_system_says_beforehand_what_it_cannot_run() {
 fn a_property_is_unobserved_only_if_no_run_observed_it() {
     use Property::{Audit, ExactlyOnce, FreshReads};
     let plan = Scenario::parse("made-up.json", SCENARIO).unwrap().plan(1);
-    let verdict = OBEDIENT().run(plan, &Settings::default()).unwrap();
+    let verdict = MOCK_RUNNER().run(plan, &Settings::default()).unwrap();
     let summary = |runs: &[[Property; 2]]| {
         let mut summary = Summary::new("1..2".parse().unwrap());
         for unobserved in runs {
@@ -245,7 +257,7 @@ fn a_property_is_unobserved_only_if_no_run_observed_it() {
     };
     let (first, second) = ([ExactlyOnce, FreshReads], [Audit, FreshReads]);
     assert_eq!(summary(&[first, second]).not_observed, [FreshReads]);
-    // A thread or a shard without runs has no say.
+    // Merging an empty summary (a thread or shard without runs) must not change the result.
     let mut merged = summary(&[]);
     [&[first][..], &[], &[second]].into_iter().for_each(|runs| merged.merge(&summary(runs), 0));
     assert_eq!(merged.not_observed, [FreshReads]);

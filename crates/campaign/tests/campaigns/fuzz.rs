@@ -1,15 +1,15 @@
-//! Campaigns that hunt, over a system that does what its seed says.
+//! Tests of fuzzing campaigns, using a mock runner whose result is determined by the seed.
 
-use crate::obedient::{OBEDIENT, SCENARIO};
+use crate::mock_runner::{MOCK_RUNNER, SCENARIO};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
-use whitewater_campaign::batch::{MakeRunner, Overrides};
-use whitewater_campaign::fuzz::{Begun, Fuzz, How, Job, Records, Results};
-use whitewater_campaign::group::Group;
+use whitewater_campaign::batch::{Overrides, RunnerFactory};
+use whitewater_campaign::fuzz::{Fuzz, FuzzListener, FuzzOptions, Job, Results, ResumeState};
+use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
@@ -19,20 +19,20 @@ use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::trace::Keep;
 use whitewater_sim::verdict::Verdict;
 
-/// Keeps capsules in memory, or fails to.
+/// Stores capsules in memory. If `full` is set, storing fails.
 #[derive(Default)]
-struct Shelf {
-    full: bool,
-    kept: Mutex<BTreeMap<String, String>>,
-    failed: Mutex<BTreeSet<u64>>,
+struct MemoryStore {
+    is_full: bool,
+    capsules: Mutex<BTreeMap<String, String>>,
+    failed_seeds: Mutex<BTreeSet<u64>>,
 }
 
-impl Records for Shelf {
+impl FuzzListener for MemoryStore {
     fn capsule(&self, name: &str, text: &str) -> io::Result<String> {
-        if self.full {
+        if self.is_full {
             return Err(io::Error::other("the shelf is full"));
         }
-        self.kept.lock().expect("no test panics in here").insert(name.to_owned(), text.to_owned());
+        self.capsules.lock().expect("no test panics in here").insert(name.to_owned(), text.to_owned());
         Ok(format!("shelf/{name}"))
     }
 
@@ -40,39 +40,39 @@ impl Records for Shelf {
         assert!(job.seeds.first() <= seed && seed <= job.seeds.last());
     }
 
-    fn failed(&self, failure: &Group) {
-        self.failed.lock().expect("no test panics in here").insert(failure.seed);
+    fn failed(&self, failure: &FailureGroup) {
+        self.failed_seeds.lock().expect("no test panics in here").insert(failure.seed);
     }
 }
 
-/// Holds every thread up that begins a run, from the n-th on, until it is opened.
+/// Blocks each worker at the start of a run, from the n-th run on, until it is opened.
 #[derive(Default)]
 struct Gate {
-    shelf: Shelf,
-    nth: u64,
-    begun: AtomicU64,
-    open: AtomicBool,
+    store: MemoryStore,
+    block_from: u64,
+    runs_started: AtomicU64,
+    is_open: AtomicBool,
 }
 
-impl Records for Gate {
+impl FuzzListener for Gate {
     fn capsule(&self, name: &str, text: &str) -> io::Result<String> {
-        self.shelf.capsule(name, text)
+        self.store.capsule(name, text)
     }
 
     fn begins(&self, _: usize, _: &Job, _: u64) {
-        let nth = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
-        while nth >= self.nth && !self.open.load(Ordering::SeqCst) {
+        let nth = self.runs_started.fetch_add(1, Ordering::SeqCst) + 1;
+        while nth >= self.block_from && !self.is_open.load(Ordering::SeqCst) {
             thread::yield_now();
         }
     }
 
-    fn failed(&self, failure: &Group) {
-        self.shelf.failed(failure);
+    fn failed(&self, failure: &FailureGroup) {
+        self.store.failed(failure);
     }
 }
 
-fn job(seeds: &str, runner: MakeRunner) -> Job {
-    // A capsule is called after its scenario, so each job has one of its own.
+fn job(seeds: &str, runner: RunnerFactory) -> Job {
+    // Capsules are named after their scenario, so give each job a distinct scenario name.
     let text = SCENARIO.replacen("made-up", &format!("made-up-{}", seeds.replace("..", "-")), 1);
     let scenario = Scenario::parse("made-up.json", &text).expect("it is a scenario");
     let file = format!("{seeds}.json");
@@ -80,97 +80,105 @@ fn job(seeds: &str, runner: MakeRunner) -> Job {
     Job { scenario, file, seeds, overrides: Overrides::default(), runner, schema: None }
 }
 
-fn how(threads: usize, shard: &str) -> How {
+fn fuzz_options(threads: usize, shard: &str) -> FuzzOptions {
     let settings = Settings { keep: Keep::Nothing, ..Settings::default() };
-    How { settings, threads, shard: shard.parse().expect("it is a shard"), named: 3 }
+    FuzzOptions { settings, threads, shard: shard.parse().expect("it is a shard"), named: 3 }
 }
 
 fn finish(fuzz: Fuzz) -> Results {
-    while !fuzz.is_over() {
+    while !fuzz.is_finished() {
         thread::park_timeout(Duration::from_secs(60));
     }
     fuzz.results()
 }
 
-fn hunt(ranges: &[&str], threads: usize, shard: &str) -> (Results, Arc<Shelf>) {
-    let shelf = Arc::new(Shelf::default());
-    let jobs = ranges.iter().map(|range| job(range, OBEDIENT)).collect();
-    let fuzz = Fuzz::start(jobs, how(threads, shard), Arc::clone(&shelf) as Arc<dyn Records>);
-    (finish(fuzz), shelf)
+fn run_fuzz(ranges: &[&str], threads: usize, shard: &str) -> (Results, Arc<MemoryStore>) {
+    let store = Arc::new(MemoryStore::default());
+    let jobs = ranges.iter().map(|range| job(range, MOCK_RUNNER)).collect();
+    let fuzz = Fuzz::start(jobs, fuzz_options(threads, shard), Arc::clone(&store) as Arc<dyn FuzzListener>);
+    (finish(fuzz), store)
 }
 
 #[test]
-fn neither_threads_nor_order_show_in_the_results() {
+fn fuzz_results_do_not_depend_on_thread_count() {
     let ranges = ["1..19", "21..95", "0..0", "18446744073709551600..18446744073709551615", "100..450"];
-    let (one, shelf) = hunt(&ranges, 1, "1/1");
+    let (single_threaded, store) = run_fuzz(&ranges, 1, "1/1");
     for threads in [2, 3, 8] {
-        let (many, other_shelf) = hunt(&ranges, threads, "1/1");
-        assert!(format!("{many:?}") == format!("{one:?}"), "{threads} threads come to something else");
-        assert_eq!(*other_shelf.kept.lock().unwrap(), *shelf.kept.lock().unwrap());
+        let (multi_threaded, other_store) = run_fuzz(&ranges, threads, "1/1");
+        assert!(
+            format!("{multi_threaded:?}") == format!("{single_threaded:?}"),
+            "{threads} threads come to something else"
+        );
+        assert_eq!(*other_store.capsules.lock().unwrap(), *store.capsules.lock().unwrap());
     }
 }
 
 #[test]
-fn shards_come_to_what_the_whole_comes_to() {
+fn merged_shards_equal_unsharded_campaign() {
     let ranges = ["21..95", "100..300", "7..7"];
-    let (whole, _) = hunt(&ranges, 2, "1/1");
-    let mut sum: Option<Results> = None;
+    let (expected, _) = run_fuzz(&ranges, 2, "1/1");
+    let mut merged: Option<Results> = None;
     for shard in ["3/3", "1/3", "2/3"] {
-        let (part, _) = hunt(&ranges, 2, shard);
-        assert!(part.summaries.iter().any(|summary| !summary.is_complete()), "a shard is not all");
-        match &mut sum {
-            None => sum = Some(part),
-            Some(sum) => {
-                sum.summaries
+        let (shard_results, _) = run_fuzz(&ranges, 2, shard);
+        assert!(shard_results.summaries.iter().any(|summary| !summary.is_complete()), "a shard is not all");
+        match &mut merged {
+            None => merged = Some(shard_results),
+            Some(merged) => {
+                merged
+                    .summaries
                     .iter_mut()
-                    .zip(&part.summaries)
-                    .for_each(|(mine, theirs)| mine.merge(theirs, 3));
+                    .zip(&shard_results.summaries)
+                    .for_each(|(total, summary)| total.merge(summary, 3));
             }
         }
     }
-    let same = format!("{:?}", sum.unwrap().summaries) == format!("{:?}", whole.summaries);
-    assert!(same, "the sum of the shards differs from the whole");
-    assert!(whole.summaries.iter().all(|summary| summary.is_complete()));
+    let is_equal = format!("{:?}", merged.unwrap().summaries) == format!("{:?}", expected.summaries);
+    assert!(is_equal, "the sum of the shards differs from the whole");
+    assert!(expected.summaries.iter().all(|summary| summary.is_complete()));
 }
 
-/// Stopped at the n-th run, once with the same process going on and once with another one.
+/// Stops at the n-th run, then resumes twice: in place, and from saved state like a new process.
 #[test]
-fn a_campaign_that_was_stopped_comes_to_the_same() {
+fn resumed_campaign_equals_uninterrupted_campaign() {
     let ranges = ["1..19", "21..95", "100..450"];
-    let (whole, shelf) = hunt(&ranges, 1, "1/1");
+    let (expected, store) = run_fuzz(&ranges, 1, "1/1");
     for nth in [1, 2, 18, 20, 60, 94, 200, 443] {
-        let jobs: Vec<Job> = ranges.iter().map(|range| job(range, OBEDIENT)).collect();
-        let gate = Arc::new(Gate { nth, ..Gate::default() });
-        let records = Arc::clone(&gate) as Arc<dyn Records>;
-        let mut fuzz = Fuzz::start(jobs.clone(), how(3, "1/1"), records);
-        while gate.begun.load(Ordering::SeqCst) < nth {
+        let jobs: Vec<Job> = ranges.iter().map(|range| job(range, MOCK_RUNNER)).collect();
+        let gate = Arc::new(Gate { block_from: nth, ..Gate::default() });
+        let listener = Arc::clone(&gate) as Arc<dyn FuzzListener>;
+        let mut fuzz = Fuzz::start(jobs.clone(), fuzz_options(3, "1/1"), listener);
+        while gate.runs_started.load(Ordering::SeqCst) < nth {
             thread::yield_now();
         }
         fuzz.stop();
-        gate.open.store(true, Ordering::SeqCst);
-        while !fuzz.is_over() {
+        gate.is_open.store(true, Ordering::SeqCst);
+        while !fuzz.is_finished() {
             thread::park_timeout(Duration::from_secs(60));
         }
-        let Results { summaries, groups, .. } = fuzz.so_far();
+        let Results { summaries, groups, .. } = fuzz.partial_results();
         let done = fuzz.progress().done;
         assert!((nth.into()..u128::from(nth) + 3).contains(&done), "{done} runs, not {nth} and up to 2 more");
-        fuzz.go_on();
-        assert!(format!("{:?}", finish(fuzz)) == format!("{whole:?}"), "the same process, after {done}");
+        fuzz.restart_workers();
+        assert!(format!("{:?}", finish(fuzz)) == format!("{expected:?}"), "the same process, after {done}");
         assert!(
-            *gate.shelf.kept.lock().unwrap() == *shelf.kept.lock().unwrap(),
+            *gate.store.capsules.lock().unwrap() == *store.capsules.lock().unwrap(),
             "its capsules, after {done}"
         );
-        let other = Arc::new(Shelf::default());
-        let records = Arc::clone(&other) as Arc<dyn Records>;
-        let results = finish(Fuzz::resume(jobs, how(2, "1/1"), records, Begun { summaries, groups }));
-        assert!(format!("{results:?}") == format!("{whole:?}"), "another process, after {done}");
-        assert!(*other.kept.lock().unwrap() == *shelf.kept.lock().unwrap(), "other capsules, after {done}");
+        let new_store = Arc::new(MemoryStore::default());
+        let listener = Arc::clone(&new_store) as Arc<dyn FuzzListener>;
+        let results =
+            finish(Fuzz::resume(jobs, fuzz_options(2, "1/1"), listener, ResumeState { summaries, groups }));
+        assert!(format!("{results:?}") == format!("{expected:?}"), "another process, after {done}");
+        assert!(
+            *new_store.capsules.lock().unwrap() == *store.capsules.lock().unwrap(),
+            "other capsules, after {done}"
+        );
     }
 }
 
 #[test]
 fn failures_are_grouped_and_the_smallest_has_a_capsule() {
-    let (results, shelf) = hunt(&["1..90"], 4, "1/1");
+    let (results, store) = run_fuzz(&["1..90"], 4, "1/1");
     let summary = &results.summaries[0];
     assert_eq!((summary.violated, summary.unmet, summary.held), (9, 9, 72));
     assert_eq!(summary.failing, [3, 7, 13].into(), "the lowest three are named");
@@ -179,12 +187,14 @@ fn failures_are_grouped_and_the_smallest_has_a_capsule() {
     assert_eq!((group.property, group.runs, group.seed, group.step), (Property::LogMatching, 9, 3, 2));
     assert_eq!((group.scenario.as_str(), group.bug.as_deref()), ("1..90.json", Some("a-bug")));
     assert_eq!(group.facts, ["a fact"]);
-    assert_eq!(*shelf.failed.lock().unwrap(), (3..90).step_by(10).chain((7..90).step_by(10)).collect());
-    let kept = shelf.kept.lock().unwrap();
-    let [(name, text), _] = &kept.iter().collect::<Vec<_>>()[..] else { panic!("two capsules: {kept:?}") };
+    assert_eq!(*store.failed_seeds.lock().unwrap(), (3..90).step_by(10).chain((7..90).step_by(10)).collect());
+    let capsules = store.capsules.lock().unwrap();
+    let [(name, text), _] = &capsules.iter().collect::<Vec<_>>()[..] else {
+        panic!("two capsules: {capsules:?}")
+    };
     assert_eq!(group.capsule, Some(format!("shelf/{name}")));
     let capsule = Scenario::parse(name, text).expect("a capsule is a scenario");
-    let found = capsule.found().expect("and says what was found");
+    let found = capsule.recorded_failure().expect("and says what was found");
     assert_eq!(
         (capsule.seeds(), found.property, found.step, found.digest),
         (Seeds::Fixed(3), Property::LogMatching, 2, 21)
@@ -193,31 +203,31 @@ fn failures_are_grouped_and_the_smallest_has_a_capsule() {
 }
 
 #[test]
-fn what_cannot_be_kept_is_told_of_and_the_results_are_there() {
-    let shelf = Arc::new(Shelf { full: true, ..Shelf::default() });
-    let results = finish(Fuzz::start(vec![job("1..30", OBEDIENT)], how(2, "1/1"), shelf));
+fn capsule_write_error_is_reported_and_results_are_kept() {
+    let store = Arc::new(MemoryStore { is_full: true, ..MemoryStore::default() });
+    let results = finish(Fuzz::start(vec![job("1..30", MOCK_RUNNER)], fuzz_options(2, "1/1"), store));
     assert_eq!(results.trouble.as_deref(), Some("the shelf is full"));
     assert_eq!((results.groups[0].runs, &results.groups[0].capsule), (3, &None));
 }
 
 #[test]
-fn the_first_run_of_each_scenario_is_done_twice() {
-    let (results, _) = hunt(&["1..1", "20..20"], 1, "1/1");
+fn determinism_check_repeats_first_run_and_one_percent_of_others() {
+    let (results, _) = run_fuzz(&["1..1", "20..20"], 1, "1/1");
     assert_eq!(results.summaries[0].repeated, 1);
     let difference = results.summaries[1].difference.expect("the digest of seed 20 hangs on the runs before");
     assert_eq!((difference.seed, difference.step, results.summaries[1].differing), (20, Some(2), 1));
     assert_eq!(results.summaries[1].failing, [20].into());
-    let (many, _) = hunt(&["1000..3000"], 2, "1/1");
-    let repeated = many.summaries[0].repeated;
+    let (long_campaign, _) = run_fuzz(&["1000..3000"], 2, "1/1");
+    let repeated = long_campaign.summaries[0].repeated;
     assert!((10..=40).contains(&repeated), "{repeated} of 2,001 is not about one of a hundred");
 }
 
 #[test]
-fn a_campaign_that_is_stopped_has_done_the_lowest_seeds() {
+fn stopped_campaign_has_run_a_prefix_of_the_seeds() {
     let fuzz = Fuzz::start(
-        vec![job("100..18446744073709551615", OBEDIENT)],
-        how(3, "1/1"),
-        Arc::new(Shelf::default()),
+        vec![job("100..18446744073709551615", MOCK_RUNNER)],
+        fuzz_options(3, "1/1"),
+        Arc::new(MemoryStore::default()),
     );
     while fuzz.progress().done < 50 {
         thread::yield_now();
@@ -231,14 +241,14 @@ fn a_campaign_that_is_stopped_has_done_the_lowest_seeds() {
 
 #[test]
 #[should_panic(expected = "a mistake of the program")]
-fn a_panic_of_the_program_itself_comes_through() {
-    hunt(&["90..200"], 2, "1/1");
+fn runner_panic_propagates_to_caller() {
+    run_fuzz(&["90..200"], 2, "1/1");
 }
 
-/// Never comes back from seed 7.
-struct Stuck(Box<dyn Runner>);
+/// A runner that hangs forever on seed 7.
+struct HangingRunner(Box<dyn Runner>);
 
-impl Runner for Stuck {
+impl Runner for HangingRunner {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
         match plan.seed {
             7 => loop {
@@ -250,28 +260,32 @@ impl Runner for Stuck {
 }
 
 #[test]
-fn a_run_that_does_not_come_back_holds_up_nobody_else() {
+fn hung_run_does_not_block_other_workers() {
     let fuzz = Fuzz::start(
-        vec![job("1..60", || Box::new(Stuck(OBEDIENT())))],
-        how(2, "1/1"),
-        Arc::new(Shelf::default()),
+        vec![job("1..60", || Box::new(HangingRunner(MOCK_RUNNER())))],
+        fuzz_options(2, "1/1"),
+        Arc::new(MemoryStore::default()),
     );
     while fuzz.progress().done < 59 {
         thread::yield_now();
     }
-    while fuzz.posts().iter().flatten().count() > 1 {
+    while fuzz.worker_statuses().iter().flatten().count() > 1 {
         thread::yield_now();
     }
-    let post = fuzz.posts().into_iter().flatten().next().expect("one is under way");
-    assert_eq!((post.job, post.seed, fuzz.is_over()), (0, 7, false));
+    let worker = fuzz.worker_statuses().into_iter().flatten().next().expect("one is under way");
+    assert_eq!((worker.job, worker.seed, fuzz.is_finished()), (0, 7, false));
     let results = fuzz.results();
     assert_eq!((results.summaries[0].totals.runs, results.summaries[0].is_complete()), (59, false));
 }
 
 #[test]
 fn progress_counts_each_failing_run_once() {
-    let fuzz = Fuzz::start(vec![job("1..19", OBEDIENT)], how(1, "1/1"), Arc::new(Shelf::default()));
-    while !fuzz.is_over() {
+    let fuzz = Fuzz::start(
+        vec![job("1..19", MOCK_RUNNER)],
+        fuzz_options(1, "1/1"),
+        Arc::new(MemoryStore::default()),
+    );
+    while !fuzz.is_finished() {
         thread::yield_now();
     }
     let progress = fuzz.progress();

@@ -1,21 +1,22 @@
-//! Many runs, and what they come to: counted, made smaller, explained and walked through.
+//! Integration tests of campaigns, fuzzing, exhaustive search, shrinking, explanations and the
+//! debugger.
 
 mod assert;
 mod campaign;
-mod cases;
 mod debug;
 mod explore;
 mod explore_cross_check;
 mod explore_soundness;
-mod fit;
 mod fuzz;
-mod mistakes;
-mod obedient;
-mod promises;
+mod mock_runner;
+mod planted_bugs;
 mod replay;
 mod shrink;
 mod smallest;
+mod support;
 mod why;
+mod why_cases;
 mod why_expectations;
 mod why_facts;
 mod why_features;
+mod why_optional_properties;

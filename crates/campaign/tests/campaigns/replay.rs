@@ -5,7 +5,7 @@ use whitewater_campaign::replay::replay;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_scenario::scenario::found::Found;
+use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::{Settings, Simulation};
 use whitewater_systems::whitewater::Whitewater;
 
@@ -20,15 +20,15 @@ fn reproduces(followers: u8, offset: i64, flipped: u64) -> bool {
     );
     let batch = Batch {
         scenario: &Scenario::parse("votes", &text).expect("the scenario is valid"),
-        seeds: SeedRange::one(1),
+        seeds: SeedRange::single(1),
         overrides: &Overrides::default(),
         runner: || Box::new(Simulation::<Whitewater>::new()),
     };
     let verdict = (batch.runner)().run(batch.plan(1), &Settings::default()).expect("the bug exists");
-    let first = verdict.found_of(Property::PersistBeforeSend).expect("the bug shows");
-    let found = Found {
-        property: first.property,
-        step: u64::from(first.at.step).saturating_add_signed(offset),
+    let violation = verdict.failure_of(Property::PersistBeforeSend).expect("the bug shows");
+    let recorded = RecordedFailure {
+        property: violation.property,
+        step: u64::from(violation.at.step).saturating_add_signed(offset),
         time: None,
         digest: verdict.digest ^ flipped,
         version: None,
@@ -37,7 +37,7 @@ fn reproduces(followers: u8, offset: i64, flipped: u64) -> bool {
         ladder: None,
         shrunk_from: None,
     };
-    replay(&batch, &found, None).expect("the bug exists").same_finding
+    replay(&batch, &recorded, None).expect("the bug exists").same_finding
 }
 
 #[test]

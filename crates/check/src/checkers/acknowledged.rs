@@ -1,11 +1,11 @@
 //! Acknowledged means kept (§5.3): an operation that was acknowledged to a client is durable on a quorum of all disks,
 //! and stays there. Disks of crashed nodes count too.
 //!
-//! The checker remembers the highest acknowledged index. An id stands for a whole prefix, so this index covers
-//! everything below it. The disks are checked when entries may have been lost: at a crash, when a disk is emptied, and
-//! in the audit.
+//! The checker tracks the highest acknowledged index. A prefix id identifies a whole log prefix, so
+//! this index covers everything below it. The disks are checked whenever entries may have been lost:
+//! at a crash, when a disk is wiped, and in the audit.
 
-use crate::checkers::commit_durability::holders;
+use crate::checkers::commit_durability::durable_holders;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
@@ -17,11 +17,11 @@ use crate::types::{At, Command, Index};
 /// The highest index that was acknowledged to a client.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Acknowledged {
-    highest: Option<Told>,
+    highest: Option<ClientAck>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Told {
+struct ClientAck {
     index: Index,
     command: Command,
     at: At,
@@ -32,17 +32,16 @@ impl Acknowledged {
         self.highest = None;
     }
 
-    /// A client received an answer that confirms the log up to `index`.
+    /// Records a client response that confirms the log up to `index`.
     #[inline]
-    pub(crate) fn answered(&mut self, at: At, command: Command, index: Index) {
-        if self.highest.is_none_or(|told| index > told.index) {
-            self.highest = Some(Told { index, command, at });
+    pub(crate) fn on_response(&mut self, at: At, command: Command, index: Index) {
+        if self.highest.is_none_or(|ack| index > ack.index) {
+            self.highest = Some(ClientAck { index, command, at });
         }
     }
 
-    /// Checks all disks. An index that no node has shown as committed has no id yet; then only the length of each
-    /// disk's log is checked.
-    pub(crate) fn look(
+    /// Checks that the highest acknowledged entry is durable on a quorum.
+    pub(crate) fn check_durable(
         &self,
         at: At,
         logs: &[Log],
@@ -50,28 +49,30 @@ impl Acknowledged {
         quorums: &Quorums,
         findings: &mut Findings,
     ) {
-        let Some(told) = self.highest.filter(|told| told.index > 0) else { return };
+        let Some(ack) = self.highest.filter(|ack| ack.index > 0) else { return };
         findings.observe(Property::AcknowledgedMeansKept);
-        let long_enough = |(node, log): (usize, &Log)| u64::from(log.last_durable() >= told.index) << node;
-        let (kept, holders) = match commits.id(told.index) {
+        let holder_bit = |(node, log): (usize, &Log)| u64::from(log.last_durable() >= ack.index) << node;
+        let (is_durable, holders) = match commits.id(ack.index) {
             Some(id) => {
-                let holders = holders(logs, told.index, id);
-                (quorums.keep(holders), holders)
+                let holders = durable_holders(logs, ack.index, id);
+                (quorums.is_still_durable(holders), holders)
             }
+            // No node has reported this index as committed, so it has no prefix id yet. Only the
+            // length of each durable log can be checked.
             None => {
-                let holders = logs.iter().enumerate().map(long_enough).sum();
-                (quorums.any(holders), holders)
+                let holders = logs.iter().enumerate().map(holder_bit).sum();
+                (quorums.is_any_quorum(holders), holders)
             }
         };
-        if kept {
+        if is_durable {
             return;
         }
         findings.report(Property::AcknowledgedMeansKept, at, || {
-            let Told { index, command, at: told_at } = told;
-            let answered = Statement::AnsweredAsOf { command, index };
-            let (disks, nodes) = quorums.share(holders);
-            let kept = Statement::DurableOn { index, disks, nodes };
-            vec![Evidence::new(told_at, answered), Evidence::new(at, kept)]
+            let ClientAck { index, command, at: acked_at } = ack;
+            let response = Statement::AnsweredAsOf { command, index };
+            let (disks, nodes) = quorums.tally(holders);
+            let durable_on = Statement::DurableOn { index, disks, nodes };
+            vec![Evidence::new(acked_at, response), Evidence::new(at, durable_on)]
         });
     }
 }

@@ -1,24 +1,24 @@
 //! Commit durability (§5.3, thesis §10.2.1): a committed entry is durable on a quorum of disks, and stays there.
 //!
-//! The checker uses the ids of every node's durable log. An id stands for a whole prefix, so one count at the end of
-//! the newly committed entries covers all of them, and each index is counted once. The count is repeated only if a disk
-//! replaces entries that were counted.
+//! The checker compares the prefix ids of the durable logs. An id identifies a whole prefix, so counting
+//! replicas of the last newly committed entry covers all earlier ones, and each index is counted once.
+//! The count is repeated only if a disk overwrites entries that were counted.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::Role;
 use crate::property::Property;
-use crate::state::commits::{Commits, News};
+use crate::state::commits::{CommitStatus, Commits};
 use crate::state::logs::Log;
-use crate::state::observations::Seen;
-use crate::state::prefix_ids::Id;
+use crate::state::observations::ObservedStep;
+use crate::state::prefix_ids::PrefixId;
 use crate::state::quorums::Quorums;
 use crate::types::{At, Index};
 
 /// The highest index up to which the committed log was found on a quorum of disks.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CommitDurability {
-    counted: Index,
+    verified_index: Index,
     /// When the index `counted` was reached.
     at: At,
 }
@@ -29,35 +29,37 @@ impl CommitDurability {
     }
 
     #[inline]
-    pub(crate) fn stepped(
+    pub(crate) fn on_step(
         &mut self,
-        seen: &Seen,
+        step: &ObservedStep,
         logs: &[Log],
         quorums: &mut Quorums,
         findings: &mut Findings,
     ) {
-        let Some(commit) = seen.commit.filter(|commit| commit.news != News::Known) else { return };
+        let Some(commit) = step.commit.filter(|commit| commit.status != CommitStatus::Known) else { return };
         findings.observe(Property::CommitDurability);
-        let holders = holders(logs, commit.index, commit.id);
+        let holders = durable_holders(logs, commit.index, commit.id);
         // A leader that commits its own removal steps down in the same step.
-        let led = seen.leads() || (seen.before.role, seen.before.term) == (Role::Leader, seen.now.term);
-        if quorums.commit(seen.at.node, led, holders)
-            || quorums.commit_alone(seen.at.node, commit.index, holders)
+        let was_leader =
+            step.is_leader() || (step.before.role, step.before.term) == (Role::Leader, step.after.term);
+        if quorums.count_commit(step.at.node, was_leader, holders)
+            || quorums.count_sole_voter_commit(step.at.node, commit.index, holders)
         {
-            if commit.news != News::Stray {
-                (self.counted, self.at) = (commit.index, seen.at);
+            // A commit that contradicts the committed log has no prefix id there to recheck later.
+            if commit.status != CommitStatus::Conflicting {
+                (self.verified_index, self.at) = (commit.index, step.at);
             }
             return;
         }
-        findings.report(Property::CommitDurability, seen.at, || {
-            let (index, (disks, nodes)) = (commit.index, quorums.share_at(seen.at.node, led, holders));
+        findings.report(Property::CommitDurability, step.at, || {
+            let (index, (disks, nodes)) = (commit.index, quorums.tally_at(step.at.node, was_leader, holders));
             let durable = Statement::DurableOn { index, disks, nodes };
-            vec![Evidence::new(seen.at, Statement::Committed { index }), Evidence::new(seen.at, durable)]
+            vec![Evidence::new(step.at, Statement::Committed { index }), Evidence::new(step.at, durable)]
         });
     }
 
-    /// The disk of a node has replaced durable entries from `from` on.
-    pub(crate) fn replaced(
+    /// Rechecks durability after a node has overwritten its durable entries from `from` on.
+    pub(crate) fn on_disk_overwrite(
         &mut self,
         at: At,
         from: Index,
@@ -66,25 +68,25 @@ impl CommitDurability {
         quorums: &Quorums,
         findings: &mut Findings,
     ) {
-        if from > self.counted {
+        if from > self.verified_index {
             return;
         }
-        let id = commits.id(self.counted).expect("what was counted is committed");
-        let holders = holders(logs, self.counted, id);
-        if quorums.keep(holders) {
+        let id = commits.id(self.verified_index).expect("what was counted is committed");
+        let holders = durable_holders(logs, self.verified_index, id);
+        if quorums.is_still_durable(holders) {
             return;
         }
         findings.report(Property::CommitDurability, at, || {
-            let (index, (disks, nodes)) = (self.counted, quorums.share(holders));
+            let (index, (disks, nodes)) = (self.verified_index, quorums.tally(holders));
             let lost = Statement::DiskReplaced { from, index, disks, nodes };
             vec![Evidence::new(self.at, Statement::CommittedDurably { index }), Evidence::new(at, lost)]
         });
     }
 }
 
-/// The nodes whose disks hold the prefix, as a set.
+/// The set of nodes on which this log prefix is durable.
 #[inline]
-pub(crate) fn holders(logs: &[Log], index: Index, id: Id) -> u64 {
-    let holds = |(node, log): (usize, &Log)| u64::from(log.durable(index) == Some(id)) << node;
-    logs.iter().enumerate().map(holds).sum()
+pub(crate) fn durable_holders(logs: &[Log], index: Index, id: PrefixId) -> u64 {
+    let holder_bit = |(node, log): (usize, &Log)| u64::from(log.durable(index) == Some(id)) << node;
+    logs.iter().enumerate().map(holder_bit).sum()
 }

@@ -1,15 +1,15 @@
 //! Elected by a quorum (§5.2): a quorum of distinct voters granted a leader its term, and each of them sent its vote in
 //! that term.
 //!
-//! The checker remembers the votes in the messages. A leader's vote for itself needs no message. If a system does not
-//! show which messages grant votes, this property is not judged.
+//! The checker records the votes that it sees in messages. A leader's vote for itself needs no message.
+//! If a system does not expose which replies grant votes, this property is not checked.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo};
 use crate::property::Property;
 use crate::state::by_term::ByTerm;
-use crate::state::observations::Seen;
+use crate::state::observations::ObservedStep;
 use crate::state::quorums::Quorums;
 use crate::types::{At, NodeId, Term};
 
@@ -18,48 +18,48 @@ use crate::types::{At, NodeId, Term};
 pub(crate) struct ElectedByAQuorum {
     voters: u32,
     /// For each candidate, by term, the voters that voted for it.
-    granted_to: Vec<ByTerm<Granted>>,
+    tallies: Vec<ByTerm<VoteTally>>,
     /// For each candidate and voter, the term of the latest vote and the step that first sent it.
     first_sent: Vec<(Term, u32)>,
-    /// Whether the system shows the content of its vote replies.
-    told: bool,
+    /// Whether the system exposes the result in its vote replies.
+    shows_grants: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Granted {
+struct VoteTally {
     /// The voters, as a set.
-    by: u64,
+    voter_set: u64,
     /// When the last of them sent its vote.
     at: At,
-    /// They have elected the node. It may lead the same term again after a restart.
+    /// Whether these votes have elected the node. It may lead the same term again after a restart.
     elected: bool,
 }
 
 impl ElectedByAQuorum {
     pub(crate) fn reset(&mut self, voters: u32) {
         self.voters = voters;
-        self.told = false;
+        self.shows_grants = false;
         self.first_sent.clear();
         self.first_sent.resize((voters as usize).pow(2), (0, 0));
-        self.granted_to.resize_with(voters as usize, ByTerm::default);
-        self.granted_to.iter_mut().for_each(ByTerm::clear);
+        self.tallies.resize_with(voters as usize, ByTerm::default);
+        self.tallies.iter_mut().for_each(ByTerm::clear);
     }
 
     #[inline]
-    pub(crate) fn sent(&mut self, at: At, to: NodeId, brief: &MessageInfo) {
-        if brief.kind != Kind::RequestVoteReply || brief.granted.is_none() {
+    pub(crate) fn on_send(&mut self, at: At, to: NodeId, info: &MessageInfo) {
+        if info.kind != Kind::RequestVoteReply || info.granted.is_none() {
             return;
         }
-        self.told = true;
-        if brief.granted == Some(true)
-            && let Some(granted) = self.granted_to.get_mut(to.slot())
+        self.shows_grants = true;
+        if info.granted == Some(true)
+            && let Some(tally) = self.tallies.get_mut(to.slot())
         {
-            let granted = granted.get_or_insert_with(brief.term, Granted::default);
-            granted.by |= at.node.bit();
-            granted.at = at;
-            let first = &mut self.first_sent[to.slot() * self.voters as usize + at.node.slot()];
-            if first.0 != brief.term {
-                *first = (brief.term, at.step);
+            let tally = tally.get_or_insert_with(info.term, VoteTally::default);
+            tally.voter_set |= at.node.bit();
+            tally.at = at;
+            let first_vote = &mut self.first_sent[to.slot() * self.voters as usize + at.node.slot()];
+            if first_vote.0 != info.term {
+                *first_vote = (info.term, at.step);
             }
         }
     }
@@ -67,12 +67,12 @@ impl ElectedByAQuorum {
     /// Returns true if the votes of the other nodes are not enough to elect the node in `term`.
     pub(crate) fn needs_own_vote(&self, at: At, term: Term, quorums: &Quorums) -> bool {
         let votes =
-            self.granted_to[at.node.slot()].get(term).map(|granted| granted.by & !self.late(at, term));
-        votes.is_none_or(|votes| !quorums.elect(at.node, votes))
+            self.tallies[at.node.slot()].get(term).map(|tally| tally.voter_set & !self.late_voters(at, term));
+        votes.is_none_or(|votes| !quorums.elects(at.node, votes))
     }
 
     /// The voters whose votes this step cannot have counted, because they were sent while it waited for a sync.
-    fn late(&self, at: At, term: Term) -> u64 {
+    fn late_voters(&self, at: At, term: Term) -> u64 {
         let row = &self.first_sent[at.node.slot() * self.voters as usize..][..self.voters as usize];
         row.iter()
             .enumerate()
@@ -81,28 +81,29 @@ impl ElectedByAQuorum {
     }
 
     #[inline]
-    pub(crate) fn stepped(&mut self, seen: &Seen, quorums: &Quorums, findings: &mut Findings) {
-        if !seen.elected() || !(self.told || self.voters == 1) {
+    pub(crate) fn on_step(&mut self, step: &ObservedStep, quorums: &Quorums, findings: &mut Findings) {
+        // Without visible vote results, only a single-node cluster can be checked.
+        if !step.became_leader() || !(self.shows_grants || self.voters == 1) {
             return;
         }
         findings.observe(Property::ElectedByAQuorum);
-        let (node, term) = (seen.at.node, seen.now.term);
-        let late = self.late(seen.at, term);
-        let granted = self.granted_to[node.slot()].get_or_insert_with(term, Granted::default);
-        let by = granted.by & !late | node.bit();
-        if granted.elected || quorums.elect(node, by) {
-            granted.elected = true;
+        let (node, term) = (step.at.node, step.after.term);
+        let late = self.late_voters(step.at, term);
+        let tally = self.tallies[node.slot()].get_or_insert_with(term, VoteTally::default);
+        let voter_set = tally.voter_set & !late | node.bit();
+        if tally.elected || quorums.elects(node, voter_set) {
+            tally.elected = true;
             return;
         }
-        let granted = *granted;
-        findings.report(Property::ElectedByAQuorum, seen.at, || {
+        let tally = *tally;
+        findings.report(Property::ElectedByAQuorum, step.at, || {
             // The statement is about the candidate, not about the last voter.
-            let votes_at = if granted.by == 0 || late != 0 { seen.at } else { granted.at };
-            let voters = quorums.sizes.half_without_election(quorums.of(node), by).count_ones();
-            let leads = Statement::NeedsVotes { term, quorum: quorums.sizes.election(voters), voters };
+            let votes_at = if tally.voter_set == 0 || late != 0 { step.at } else { tally.at };
+            let voters = quorums.sizes.set_without_election(quorums.config_of(node), voter_set).count_ones();
+            let needs_votes = Statement::NeedsVotes { term, quorum: quorums.sizes.election(voters), voters };
             vec![
-                Evidence::about(node, votes_at, Statement::GrantedBy { term, nodes: by }),
-                Evidence::new(seen.at, leads),
+                Evidence::about(node, votes_at, Statement::GrantedBy { term, nodes: voter_set }),
+                Evidence::new(step.at, needs_votes),
             ]
         });
     }

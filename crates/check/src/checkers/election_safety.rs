@@ -6,13 +6,13 @@ use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
 use crate::state::by_term::ByTerm;
-use crate::state::observations::Seen;
+use crate::state::observations::ObservedStep;
 use crate::types::{At, NodeId, Term};
 
 /// The leader of each term.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ElectionSafety {
-    /// Where and when a leader of each term was first observed. The node in it is the leader.
+    /// The first observation of a leader in each term. Its `node` is the leader.
     leader_of: ByTerm<At>,
 }
 
@@ -27,16 +27,17 @@ impl ElectionSafety {
     }
 
     #[inline]
-    pub(crate) fn stepped(&mut self, seen: &Seen, findings: &mut Findings) {
-        if !seen.elected() {
+    pub(crate) fn on_step(&mut self, step: &ObservedStep, findings: &mut Findings) {
+        if !step.became_leader() {
             return;
         }
         findings.observe(Property::ElectionSafety);
-        let (term, at) = (seen.now.term, seen.at);
+        let (term, at) = (step.after.term, step.at);
         let first = *self.leader_of.get_or_insert_with(term, || at);
         if first.node != at.node {
-            let leads = |at: At| Evidence::new(at, Statement::Leads { term });
-            findings.report(Property::ElectionSafety, at, || vec![leads(first), leads(at)]);
+            let leader_evidence = |at: At| Evidence::new(at, Statement::Leads { term });
+            findings
+                .report(Property::ElectionSafety, at, || vec![leader_evidence(first), leader_evidence(at)]);
         }
     }
 }

@@ -1,36 +1,43 @@
-//! Exactly once (thesis §6.3): a retried request may be in the log twice. The second entry must not change the state
-//! and must get the same answer as the first.
+//! Exactly once (thesis §6.3): a retried request may be in the log twice. The second entry must not
+//! change the state, and must return the same result as the first.
 //!
 //! The history holds the index at which each command was first applied, and the State Machine Safety checker holds the
 //! result and the state after each index. This checker only compares the two entries.
 
-use crate::checkers::state_machine_safety::Applied;
+use crate::checkers::state_machine_safety::Application;
 use crate::finding::Findings;
 use crate::finding::statement::{Effect, Evidence, Statement};
 use crate::property::Property;
 use crate::types::Index;
 
-/// Judges a command that took effect at one index and is now applied at a higher one, for the first time by any node.
-/// `before` is the application of the index just below the higher one. `waits` is false if the session has sent a newer
-/// command since: then the state machine no longer keeps the old result, and the results may differ.
+/// Checks the first application of a duplicate entry, whose command took effect at a lower index.
+/// `before` is the application of the preceding index. `is_latest` is false if the session has sent a newer
+/// command since: the state machine has then dropped the cached result, so the results may differ.
 #[inline]
-pub(crate) fn applied_again(
-    (first_index, first): (Index, &Applied),
-    before: &Applied,
-    (index, now): (Index, &Applied),
-    waits: bool,
+pub(crate) fn check_duplicate(
+    (first_index, first): (Index, &Application),
+    before: &Application,
+    (index, duplicate): (Index, &Application),
+    is_latest: bool,
     findings: &mut Findings,
 ) {
     findings.observe(Property::ExactlyOnce);
-    let changed = now.state_hash != before.state_hash;
-    if !changed && (now.result == first.result || !waits) {
+    let state_changed = duplicate.state_hash != before.state_hash;
+    if !state_changed && (duplicate.result == first.result || !is_latest) {
         return;
     }
-    findings.report(Property::ExactlyOnce, now.at, || {
-        let fact = |index: Index, applied: &Applied, then| {
-            Evidence::new(applied.at, Statement::Applied { index, command: applied.command, then })
+    findings.report(Property::ExactlyOnce, duplicate.at, || {
+        let evidence = |index: Index, applied: &Application, effect| {
+            Evidence::new(applied.at, Statement::Applied { index, command: applied.command, then: effect })
         };
-        let again = if changed { Effect::ChangedAgain(now.result) } else { Effect::Result(now.result) };
-        vec![fact(first_index, first, Effect::Result(first.result)), fact(index, now, again)]
+        let duplicate_effect = if state_changed {
+            Effect::ChangedAgain(duplicate.result)
+        } else {
+            Effect::Result(duplicate.result)
+        };
+        vec![
+            evidence(first_index, first, Effect::Result(first.result)),
+            evidence(index, duplicate, duplicate_effect),
+        ]
     });
 }

@@ -6,19 +6,19 @@
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::state::observations::Seen;
+use crate::state::observations::ObservedStep;
 
-/// Judges a step of a node that led the same term before it.
+/// Checks that a node which stayed leader during this step did not remove or overwrite entries.
 #[inline]
-pub(crate) fn stepped(seen: &Seen, findings: &mut Findings) {
-    if !seen.still_leads() {
+pub(crate) fn on_step(step: &ObservedStep, findings: &mut Findings) {
+    if !step.stayed_leader() {
         return;
     }
     findings.observe(Property::LeaderAppendOnly);
-    let Some(change) = seen.change.filter(|change| change.removed()) else { return };
-    findings.report(Property::LeaderAppendOnly, seen.at, || {
-        let held = Statement::LeadsWithLog { term: seen.now.term, last: change.last_before };
+    let Some(change) = step.change.filter(|change| change.removes_entries()) else { return };
+    findings.report(Property::LeaderAppendOnly, step.at, || {
+        let log_before = Statement::LeadsWithLog { term: step.after.term, last: change.last_before };
         let changed = Statement::ChangedOwnLog { from: change.from };
-        vec![Evidence::new(seen.before_at, held), Evidence::new(seen.at, changed)]
+        vec![Evidence::new(step.before_at, log_before), Evidence::new(step.at, changed)]
     });
 }

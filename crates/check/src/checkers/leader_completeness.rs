@@ -7,35 +7,35 @@
 //! One maximum over all terms would be wrong. A candidate of term 5 may be paused while term 6 commits entries. If it
 //! then receives its votes, it leads term 5, and it correctly does not have those entries.
 //!
-//! An id stands for a whole prefix, so the highest commit of the lower terms covers all of them.
+//! A prefix id identifies a whole prefix, so the highest commit of the lower terms covers all of them.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
 use crate::state::by_term::ByTerm;
-use crate::state::commits::{Commit, News};
+use crate::state::commits::{Commit, CommitStatus};
 use crate::state::logs::Log;
-use crate::state::observations::{Nodes, Seen};
-use crate::state::prefix_ids::Id;
+use crate::state::observations::{Nodes, ObservedStep};
+use crate::state::prefix_ids::PrefixId;
 use crate::types::{At, Index, Term};
 
-/// The largest number of contradicting commits that are stored. A single one already means that the cluster is broken.
-const STRAYS_MAX: usize = 64;
+/// The max number of conflicting commits that are stored. A single one already means a broken cluster.
+const MAX_CONFLICTS: usize = 64;
 
 /// The committed prefixes, by term.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LeaderCompleteness {
-    /// For each term, the highest commit of this term or a lower one. The index never falls from one term to the next.
-    committed_by: ByTerm<Filed>,
+    /// For each term, the highest commit of this term or a lower one. The index never decreases by term.
+    highest_by_term: ByTerm<CommittedPrefix>,
     /// Commits that contradict the committed log, and so cannot be compared by their index.
-    strays: Vec<Filed>,
+    conflicts: Vec<CommittedPrefix>,
 }
 
 /// A committed prefix.
 #[derive(Clone, Copy, Debug)]
-struct Filed {
+struct CommittedPrefix {
     index: Index,
-    id: Id,
+    id: PrefixId,
     /// The node that first showed the commit, and when.
     at: At,
     /// The term of that node at that time.
@@ -44,88 +44,103 @@ struct Filed {
 
 impl LeaderCompleteness {
     pub(crate) fn reset(&mut self) {
-        self.committed_by.clear();
-        self.strays.clear();
+        self.highest_by_term.clear();
+        self.conflicts.clear();
     }
 
     /// Compares a new leader with old commits, and a new commit with the live leaders.
     #[inline]
-    pub(crate) fn stepped(&mut self, seen: &Seen, nodes: &Nodes, logs: &[Log], findings: &mut Findings) {
-        if seen.elected() {
-            self.elected(seen, &logs[seen.at.node.slot()], findings);
-        }
-        if let Some(commit) = seen.commit {
-            self.committed(seen, commit, nodes, logs, findings);
-        }
-    }
-
-    fn elected(&self, seen: &Seen, log: &Log, findings: &mut Findings) {
-        findings.observe(Property::LeaderCompleteness);
-        let term = seen.now.term;
-        let highest = self.committed_by.below(term).map(|(_, filed)| filed);
-        let strays = self.strays.iter().filter(|stray| stray.term < term);
-        for filed in highest.into_iter().chain(strays) {
-            hold(seen.at, seen.at, term, log, filed, findings);
-        }
-    }
-
-    fn committed(
+    pub(crate) fn on_step(
         &mut self,
-        seen: &Seen,
+        step: &ObservedStep,
+        nodes: &Nodes,
+        logs: &[Log],
+        findings: &mut Findings,
+    ) {
+        if step.became_leader() {
+            self.check_new_leader(step, &logs[step.at.node.slot()], findings);
+        }
+        if let Some(commit) = step.commit {
+            self.check_new_commit(step, commit, nodes, logs, findings);
+        }
+    }
+
+    fn check_new_leader(&self, step: &ObservedStep, log: &Log, findings: &mut Findings) {
+        findings.observe(Property::LeaderCompleteness);
+        let term = step.after.term;
+        let highest = self.highest_by_term.below(term).map(|(_, prefix)| prefix);
+        let conflicts = self.conflicts.iter().filter(|conflict| conflict.term < term);
+        for prefix in highest.into_iter().chain(conflicts) {
+            check_leader_has(step.at, step.at, term, log, prefix, findings);
+        }
+    }
+
+    fn check_new_commit(
+        &mut self,
+        step: &ObservedStep,
         commit: Commit,
         nodes: &Nodes,
         logs: &[Log],
         findings: &mut Findings,
     ) {
-        let term = seen.now.term;
-        let filed = Filed { index: commit.index, id: commit.id, at: seen.at, term };
-        match commit.news {
-            News::Known => return,
-            News::New(_) => self.file(filed),
-            News::Stray if self.file_stray(filed) => {}
-            News::Stray => return,
+        let term = step.after.term;
+        let prefix = CommittedPrefix { index: commit.index, id: commit.id, at: step.at, term };
+        match commit.status {
+            CommitStatus::Known => return,
+            CommitStatus::New(_) => self.record_commit(prefix),
+            CommitStatus::Conflicting if self.record_conflict(prefix) => {}
+            CommitStatus::Conflicting => return,
         }
-        for leader in nodes.leaders_above(term).filter(|&leader| leader != seen.at.node) {
+        // A stale leader can commit late, after leaders of higher terms were elected and checked.
+        for leader in nodes.leaders_above(term).filter(|&leader| leader != step.at.node) {
             let last = &nodes.last[leader.slot()];
-            let leads = At { node: leader, ..last.at };
-            hold(seen.at, leads, last.look.term, &logs[leader.slot()], &filed, findings);
+            let leader_at = At { node: leader, ..last.at };
+            check_leader_has(step.at, leader_at, last.state.term, &logs[leader.slot()], &prefix, findings);
         }
     }
 
     /// Stores a commit under its term, and under the higher terms whose highest commit is lower.
-    fn file(&mut self, filed: Filed) {
-        let below = self.committed_by.below(filed.term).map_or(filed, |&(_, below)| below);
-        self.committed_by.get_or_insert_with(filed.term, || below);
-        for highest in self.committed_by.at_least_mut(filed.term) {
-            if highest.index >= filed.index {
+    fn record_commit(&mut self, prefix: CommittedPrefix) {
+        let below = self.highest_by_term.below(prefix.term).map_or(prefix, |&(_, below)| below);
+        self.highest_by_term.get_or_insert_with(prefix.term, || below);
+        for highest in self.highest_by_term.at_least_mut(prefix.term) {
+            if highest.index >= prefix.index {
                 break;
             }
-            *highest = filed;
+            *highest = prefix;
         }
     }
 
     /// Stores a contradicting commit. Returns false if it was stored before or if the list is full.
-    fn file_stray(&mut self, filed: Filed) -> bool {
-        let new = self.strays.len() < STRAYS_MAX && self.strays.iter().all(|stray| stray.id != filed.id);
-        if new {
-            self.strays.push(filed);
+    fn record_conflict(&mut self, prefix: CommittedPrefix) -> bool {
+        let is_new = self.conflicts.len() < MAX_CONFLICTS
+            && self.conflicts.iter().all(|conflict| conflict.id != prefix.id);
+        if is_new {
+            self.conflicts.push(prefix);
         }
-        new
+        is_new
     }
 }
 
-/// Reports a leader that does not hold the committed prefix. `leads` names the leader, and the time since which it has
-/// been in this state.
-fn hold(at: At, leads: At, term: Term, log: &Log, filed: &Filed, findings: &mut Findings) {
-    let index = filed.index;
-    let held = log.memory.id(index);
-    if held == Some(filed.id) {
+/// Reports a violation if a leader lacks the committed prefix. `leader_at` gives the leader, and the time
+/// since which it has been in this state.
+fn check_leader_has(
+    at: At,
+    leader_at: At,
+    term: Term,
+    log: &Log,
+    prefix: &CommittedPrefix,
+    findings: &mut Findings,
+) {
+    let index = prefix.index;
+    let actual_id = log.memory.id(index);
+    if actual_id == Some(prefix.id) {
         return;
     }
     findings.report(Property::LeaderCompleteness, at, || {
         vec![
-            Evidence::new(filed.at, Statement::CommittedIn { index, term: filed.term }),
-            Evidence::new(leads, Statement::LeadsWithout { term, index, other: held.is_some() }),
+            Evidence::new(prefix.at, Statement::CommittedIn { index, term: prefix.term }),
+            Evidence::new(leader_at, Statement::LeadsWithout { term, index, other: actual_id.is_some() }),
         ]
     });
 }

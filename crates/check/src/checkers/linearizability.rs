@@ -1,220 +1,238 @@
-//! Linearizability (§8): all answers that clients received fit one order, in which each operation comes after its
-//! invocation and before its answer.
+//! Linearizability (§8): all client responses fit one order, in which each operation takes effect
+//! between its invocation and its response.
 //!
-//! The log is such an order. The place of an operation is the index of its first application. The place of a read that
-//! did not go through the log is just after the index whose state it read. At the invocation of an operation, the
-//! history stores the highest completed index. The operation must have its place after this index, and its answer must
-//! be the result of the model. For an operation in the log the first condition always holds: indexes are applied in
-//! order, and a command that no client asked for is not applied. For other reads it is checked. An operation without an
-//! answer cannot violate anything. The cost of this check does not depend on the length of the run.
+//! The log is such an order. An operation's position is the index of its first application. A read that
+//! bypassed the log is positioned just after the index whose state it read. When an operation is
+//! invoked, the history stores the highest completed index. The operation must be positioned after this
+//! index, and its response must match the model. For logged operations the first condition always holds:
+//! indexes are applied in order, and only commands that a client sent are applied. For other reads it is
+//! checked. An operation without a response cannot violate anything. The cost of this check does not
+//! depend on the length of the run.
 //!
-//! This check is stricter than the property. A read that returns an old state is still correct if its key has not
-//! changed since. So when the check rejects an answer, the [`judge`] judges all operations on the key. This is slow but
-//! rare. If the judge finds no legal order, Linearizability is violated; otherwise, the early property Log Order is.
-//! After a rejected answer, the check proves nothing about that key any more. The judge then judges the key's later
-//! answers too, up to a limit.
+//! This check is stricter than the property: a stale read is still correct if its key has not changed
+//! since. So when a response does not match the log, [`check_history`] searches all operations on the key, which
+//! is slow but rare. If there is no linearization, Linearizability is violated; otherwise the protocol
+//! invariant Log Order is. After a mismatch, the log proves nothing about that key, so its later
+//! responses are searched too, up to a limit.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::history::{Answer, Effect, History, Recorded};
-use crate::linearize::{Call, Judgement, judge};
+use crate::history::{Effect, History, OperationRecord, Response};
+use crate::linearize::{Call, HistoryVerdict, check_history};
 use crate::operation::{Operation, Value};
 use crate::property::Property;
 use crate::state::model::Model;
 use crate::types::{At, Command, Index};
 
-/// How many steps the judge's first search may take. Each search that gives up halves the limit of the next: the
-/// history of a key only grows, and a search that finds an order or a contradiction mostly needs few steps.
-const STEPS_MAX: u64 = 1 << 20;
+/// The step budget of the first search. Each undecided search halves the budget of the next: a key's
+/// history only grows, and a search that reaches a verdict usually needs few steps.
+const MAX_SEARCH_STEPS: u64 = 1 << 20;
 
-/// The number of answers in a run for which the judge is called. A run with more rejected answers is broken in any
-/// case.
-const ASKED_MAX: u32 = 64;
+/// The max number of searches in a run. A run that needs more has failed in any case.
+const MAX_SEARCHES: u32 = 64;
 
-/// The state that follows from the log, and the keys with a rejected answer.
+/// The model state computed from the log, and the keys whose responses did not match it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Linearizability {
     model: Model,
-    asked: u32,
-    /// How many searches of the judge gave up.
-    given_up: u32,
-    /// Whether an answer was neither proven legal nor illegal.
+    searches: u32,
+    /// How many searches ran out of steps.
+    undecided_searches: u32,
+    /// Whether the linearizability of some response could not be decided.
     pub(crate) undecided: bool,
-    /// The keys with a rejected answer, each with its first such answer.
-    doubted: Vec<(u32, Evidence)>,
+    /// The keys with a response that did not match the log, each with its first such response.
+    suspect_keys: Vec<(u32, Evidence)>,
 }
 
-/// Why an answer was rejected, and the index that shows it.
+/// How a response contradicts the log, and at which index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reason {
+enum Mismatch {
     /// No node has applied the operation, or no node has applied the index whose state was read.
-    NoPlace,
-    /// The state at this index was read, but a later index was complete when the client asked.
-    TooOld(Index),
+    NotApplied,
+    /// The state at this index was read, but a later index had completed before the invocation.
+    StaleRead(Index),
     /// At this index, the model has this other result.
-    OtherResult(Index, Value),
+    WrongResult(Index, Value),
 }
 
 impl Linearizability {
     pub(crate) fn reset(&mut self) {
         self.model.clear();
-        (self.asked, self.given_up, self.undecided) = (0, 0, false);
-        self.doubted.clear();
+        (self.searches, self.undecided_searches, self.undecided) = (0, 0, false);
+        self.suspect_keys.clear();
     }
 
-    /// An operation takes effect. `index` is above all earlier ones. Returns the result of the model.
+    /// Applies an operation to the model and returns its result. `index` is above all earlier ones.
     #[inline]
-    pub(crate) fn took_effect(&mut self, index: Index, operation: Operation) -> Value {
+    pub(crate) fn apply(&mut self, index: Index, operation: Operation) -> Value {
         self.model.apply(index, operation)
     }
 
-    /// An operation received its first answer. `last` is the highest index that any node has applied.
+    /// Checks the first response to an operation. `last_applied` is the highest index that any node has applied.
     #[inline]
-    pub(crate) fn answered(
+    pub(crate) fn on_response(
         &mut self,
-        recorded: &Recorded,
-        last: Index,
+        record: &OperationRecord,
+        last_applied: Index,
         history: &History,
         findings: &mut Findings,
     ) {
-        let Some(answer) = recorded.answer else { return };
+        let Some(response) = record.answer else { return };
         findings.observe(Property::Linearizability);
         findings.observe(Property::LogOrder);
-        let reason = self.weigh(recorded, answer, last).err();
-        if reason.is_some() || !self.doubted.is_empty() {
-            self.look_closer(recorded, answer, reason, history, findings);
+        let mismatch = self.check_against_log(record, response, last_applied).err();
+        if mismatch.is_some() || !self.suspect_keys.is_empty() {
+            self.check_by_search(record, response, mismatch, history, findings);
         }
     }
 
     #[inline]
-    fn weigh(&self, recorded: &Recorded, answer: Answer, last: Index) -> Result<(), Reason> {
-        let index = recorded.completed().filter(|&index| index <= last).ok_or(Reason::NoPlace)?;
-        let result = match (answer.read_at, recorded.effect) {
-            (Some(_), _) if index < recorded.bound => return Err(Reason::TooOld(index)),
-            (Some(_), _) => self.model.as_of(recorded.operation.key(), index).value,
-            // The client asked before any node applied the operation, so its index is above all that was complete then.
+    fn check_against_log(
+        &self,
+        record: &OperationRecord,
+        response: Response,
+        last_applied: Index,
+    ) -> Result<(), Mismatch> {
+        let index =
+            record.completed_index().filter(|&index| index <= last_applied).ok_or(Mismatch::NotApplied)?;
+        let result = match (response.read_at, record.effect) {
+            (Some(_), _) if index < record.bound => return Err(Mismatch::StaleRead(index)),
+            (Some(_), _) => self.model.as_of(record.operation.key(), index).value,
+            // The operation was invoked before any node applied it, so its index is above all that had
+            // completed then.
             (None, Some(effect)) => effect.result,
-            (None, None) => return Err(Reason::NoPlace),
+            (None, None) => return Err(Mismatch::NotApplied),
         };
-        if answer.result == result { Ok(()) } else { Err(Reason::OtherResult(index, result)) }
+        if response.result == result { Ok(()) } else { Err(Mismatch::WrongResult(index, result)) }
     }
 
-    /// Judges an answer that was rejected, or an answer in a run with an earlier rejected one.
+    /// Searches for a linearization if this response, or an earlier one on its key, did not match the log.
     #[cold]
-    fn look_closer(
+    fn check_by_search(
         &mut self,
-        recorded: &Recorded,
-        answer: Answer,
-        reason: Option<Reason>,
+        record: &OperationRecord,
+        response: Response,
+        mismatch: Option<Mismatch>,
         history: &History,
         findings: &mut Findings,
     ) {
-        let key = recorded.operation.key();
-        let doubted = self.doubted.iter().position(|&(doubted, _)| doubted == key);
-        if reason.is_none() && doubted.is_none() {
+        let key = record.operation.key();
+        let suspect = self.suspect_keys.iter().position(|&(suspect, _)| suspect == key);
+        if mismatch.is_none() && suspect.is_none() {
             return;
         }
-        let judgement = self.ask(key, history);
-        self.undecided |= judgement == Judgement::Undecided;
-        let property = match (&judgement, reason) {
-            (Judgement::Illegal { .. }, _) => Property::Linearizability,
-            (Judgement::Legal | Judgement::Undecided, Some(_)) => Property::LogOrder,
-            (Judgement::Legal | Judgement::Undecided, None) => return,
+        let verdict = self.search_key(key, history);
+        self.undecided |= verdict == HistoryVerdict::Undecided;
+        let property = match (&verdict, mismatch) {
+            (HistoryVerdict::Illegal { .. }, _) => Property::Linearizability,
+            (HistoryVerdict::Legal | HistoryVerdict::Undecided, Some(_)) => Property::LogOrder,
+            (HistoryVerdict::Legal | HistoryVerdict::Undecided, None) => return,
         };
-        let told = || told(recorded, answer, judgement == Judgement::Undecided);
-        findings.report(property, answer.at, || {
-            let doubted = || doubted.map(|row| self.doubted[row].1);
-            let reasoned = |reason| self.contradiction(recorded, answer, reason, history);
-            let other = reason.map(reasoned).or_else(doubted);
-            other.into_iter().chain([told()]).collect()
+        let response_evidence = || response_evidence(record, response, verdict == HistoryVerdict::Undecided);
+        findings.report(property, response.at, || {
+            let first_mismatch = || suspect.map(|row| self.suspect_keys[row].1);
+            let explain = |mismatch| self.contradiction(record, response, mismatch, history);
+            let other = mismatch.map(explain).or_else(first_mismatch);
+            other.into_iter().chain([response_evidence()]).collect()
         });
-        if doubted.is_none() {
-            self.doubted.push((key, told()));
+        if suspect.is_none() {
+            self.suspect_keys.push((key, response_evidence()));
         }
     }
 
-    /// Calls the judge for all operations on a key so far.
-    fn ask(&mut self, key: u32, history: &History) -> Judgement {
-        if self.asked == ASKED_MAX {
-            return Judgement::Undecided;
+    /// Searches for a linearization of all operations on a key so far.
+    fn search_key(&mut self, key: u32, history: &History) -> HistoryVerdict {
+        if self.searches == MAX_SEARCHES {
+            return HistoryVerdict::Undecided;
         }
-        self.asked += 1;
-        let on_key = history.operations().filter(|recorded| recorded.operation.key() == key);
-        let judgement = judge(&on_key.map(call).collect::<Vec<_>>(), STEPS_MAX >> self.given_up);
-        self.given_up += u32::from(judgement == Judgement::Undecided);
-        judgement
+        self.searches += 1;
+        let on_key = history.operations().filter(|record| record.operation.key() == key);
+        let verdict = check_history(
+            &on_key.map(to_call).collect::<Vec<_>>(),
+            MAX_SEARCH_STEPS >> self.undecided_searches,
+        );
+        self.undecided_searches += u32::from(verdict == HistoryVerdict::Undecided);
+        verdict
     }
 
-    /// The fact that contradicts an answer.
+    /// The evidence that contradicts a response.
     fn contradiction(
         &self,
-        recorded: &Recorded,
-        answer: Answer,
-        reason: Reason,
+        record: &OperationRecord,
+        response: Response,
+        mismatch: Mismatch,
         history: &History,
     ) -> Evidence {
-        let (command, operation) = (recorded.command, recorded.operation);
-        match (reason, answer.read_at) {
-            (Reason::NoPlace, Some(index)) => Evidence::new(answer.at, Statement::ReadAhead { index }),
-            (Reason::NoPlace, None) => {
-                Evidence::new(recorded.invoked, Statement::AskedOnly { command, operation })
+        let (command, operation) = (record.command, record.operation);
+        match (mismatch, response.read_at) {
+            (Mismatch::NotApplied, Some(index)) => Evidence::new(response.at, Statement::ReadAhead { index }),
+            (Mismatch::NotApplied, None) => {
+                Evidence::new(record.invoked, Statement::AskedOnly { command, operation })
             }
-            (Reason::TooOld(index), _) => {
-                let Some((newer, done)) = newer(recorded, index, history) else {
-                    let done = Statement::DoneBefore { index: recorded.bound };
-                    return Evidence::new(recorded.invoked, done);
+            (Mismatch::StaleRead(index), _) => {
+                let Some((newer, done)) = newer_operation(record, index, history) else {
+                    let done = Statement::DoneBefore { index: record.bound };
+                    return Evidence::new(record.invoked, done);
                 };
-                let Recorded { command, operation, .. } = newer;
-                let says = Statement::ReadTooOld { command, operation, done, read_at: index };
-                Evidence::new(newer.answer.map_or(recorded.invoked, |answer| answer.at), says)
+                let OperationRecord { command, operation, .. } = newer;
+                let statement = Statement::ReadTooOld { command, operation, done, read_at: index };
+                Evidence::new(newer.answer.map_or(record.invoked, |response| response.at), statement)
             }
-            (Reason::OtherResult(index, result), Some(_)) => {
-                let since = self.model.as_of(operation.key(), index).index;
-                let wrote = |effect: Effect| (effect.index == since).then_some(effect.at);
-                let at = history.operations().find_map(|recorded| wrote(recorded.effect?));
-                let says = Statement::KeyIs { key: operation.key(), value: result, index };
-                Evidence::new(at.unwrap_or(recorded.invoked), says)
+            (Mismatch::WrongResult(index, result), Some(_)) => {
+                let written_at = self.model.as_of(operation.key(), index).index;
+                let write_time = |effect: Effect| (effect.index == written_at).then_some(effect.at);
+                let at = history.operations().find_map(|record| write_time(record.effect?));
+                let statement = Statement::KeyIs { key: operation.key(), value: result, index };
+                Evidence::new(at.unwrap_or(record.invoked), statement)
             }
-            (Reason::OtherResult(index, result), None) => {
-                let at = recorded.effect.map_or(recorded.invoked, |effect| effect.at);
+            (Mismatch::WrongResult(index, result), None) => {
+                let at = record.effect.map_or(record.invoked, |effect| effect.at);
                 Evidence::new(at, Statement::LogAnswers { command, operation, result, index })
             }
         }
     }
 }
 
-/// The part of an operation that the judge may see.
-pub(crate) fn call(recorded: Recorded) -> Call {
+/// The client-visible part of an operation, which is the input of the search.
+pub(crate) fn to_call(record: OperationRecord) -> Call {
     Call {
-        operation: recorded.operation,
-        invoked: recorded.invoked_order,
-        answered: recorded.answer.map(|answer| (answer.order, answer.result)),
+        operation: record.operation,
+        invoked: record.invoked_order,
+        answered: record.answer.map(|response| (response.order, response.result)),
     }
 }
 
-/// The complete operation that shows that a read at `index` was too old, with its place in the log. This is the last
-/// one that may have changed the same key; if there is none, the last one on any key.
-fn newer(recorded: &Recorded, index: Index, history: &History) -> Option<(Recorded, Index)> {
-    let asked = recorded.invoked_order;
-    let done = |other: Recorded| {
-        let done = other.answer.is_some_and(|answer| answer.order < asked);
-        let place = other.completed().filter(|&place| done && (index..=recorded.bound).contains(&place))?;
-        let same = other.operation.key() == recorded.operation.key() && !other.operation.is_read();
-        Some(((same && place > index, place), other))
+/// The completed operation that proves a read at `index` stale, with its log index: the last one that
+/// may have changed the same key, or else the last one on any key.
+fn newer_operation(
+    record: &OperationRecord,
+    index: Index,
+    history: &History,
+) -> Option<(OperationRecord, Index)> {
+    let invoked = record.invoked_order;
+    let rank_if_done = |other: OperationRecord| {
+        let done = other.answer.is_some_and(|response| response.order < invoked);
+        let position =
+            other.completed_index().filter(|&position| done && (index..=record.bound).contains(&position))?;
+        let writes_key = other.operation.key() == record.operation.key() && !other.operation.is_read();
+        Some(((writes_key && position > index, position), other))
     };
-    let ((_, place), other) = history.operations().filter_map(done).max_by_key(|(rank, _)| *rank)?;
-    Some((other, place))
+    let ((_, position), other) =
+        history.operations().filter_map(rank_if_done).max_by_key(|(rank, _)| *rank)?;
+    Some((other, position))
 }
 
-/// The fact that a client received this answer, and whether the judge ran out of steps.
-fn told(recorded: &Recorded, answer: Answer, undecided: bool) -> Evidence {
-    let Recorded { command, operation, .. } = *recorded;
-    Evidence::new(answer.at, Statement::Answered { command, operation, result: answer.result, undecided })
+/// The evidence that a client received this response, noting whether the search ran out of steps.
+fn response_evidence(record: &OperationRecord, response: Response, undecided: bool) -> Evidence {
+    let OperationRecord { command, operation, .. } = *record;
+    Evidence::new(response.at, Statement::Answered { command, operation, result: response.result, undecided })
 }
 
-/// Reports a node that applied or answered a command that no client asked for.
+/// Reports a node that applied or replied to a command that no client sent.
 #[cold]
-pub(crate) fn nobody_asked(at: At, command: Command, did: Statement, findings: &mut Findings) {
-    let asked = Statement::NobodyAsked { command };
-    findings.report(Property::Linearizability, at, || vec![Evidence::new(at, asked), Evidence::new(at, did)]);
+pub(crate) fn report_unrequested(at: At, command: Command, action: Statement, findings: &mut Findings) {
+    let unrequested = Statement::NobodyAsked { command };
+    findings.report(Property::Linearizability, at, || {
+        vec![Evidence::new(at, unrequested), Evidence::new(at, action)]
+    });
 }

@@ -7,7 +7,7 @@
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::state::prefix_ids::Id;
+use crate::state::prefix_ids::PrefixId;
 use crate::types::{At, Command, Entry, Index, Term};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ pub(crate) struct LogMatching {
     /// One row per index, starting with index 1.
     rows: Vec<Row>,
     /// The rows of lower terms.
-    aside: BTreeMap<(Index, Term), Row>,
-    /// The first contradiction in the log that is being read.
-    clash: Option<(Index, Row, Row)>,
+    older_rows: BTreeMap<(Index, Term), Row>,
+    /// The first conflict in the log that is being read: its index, the known row and the new row.
+    conflict: Option<(Index, Row, Row)>,
 }
 
 /// An entry, and when it was first observed.
@@ -28,41 +28,42 @@ pub(crate) struct LogMatching {
 struct Row {
     term: Term,
     command: Option<Command>,
-    id: Id,
+    id: PrefixId,
     at: At,
 }
 
 impl LogMatching {
     pub(crate) fn reset(&mut self) {
         self.rows.clear();
-        self.aside.clear();
-        self.clash = None;
+        self.older_rows.clear();
+        self.conflict = None;
     }
 
-    /// The log of the node in `at` holds `entry` at `index`. The entries of one log are passed in order, so an index is
-    /// at most one above the longest log so far. The exception is an entry after a snapshot of an unknown log; it is
-    /// ignored.
+    /// Records that the node's log has `entry` at `index`. The entries of a log are passed in order, so an
+    /// index is at most one past the longest log so far. The exception is an entry after a snapshot of an
+    /// unknown log, which is ignored.
     #[inline]
-    pub(crate) fn holds(&mut self, at: At, index: Index, entry: Entry, id: Id) {
+    pub(crate) fn on_entry(&mut self, at: At, index: Index, entry: Entry, id: PrefixId) {
         let new = Row { term: entry.term, command: entry.command, id, at };
-        let longest = self.rows.len();
+        let known_len = self.rows.len();
         let Some(row) = self.rows.get_mut(index as usize - 1) else {
-            if index as usize - 1 == longest {
+            if index as usize - 1 == known_len {
                 self.rows.push(new);
             }
             return;
         };
         let first = match new.term.cmp(&row.term) {
             Ordering::Equal => *row,
-            Ordering::Less => *self.aside.entry((index, new.term)).or_insert(new),
+            Ordering::Less => *self.older_rows.entry((index, new.term)).or_insert(new),
             Ordering::Greater => {
                 let lower = std::mem::replace(row, new);
-                self.aside.insert((index, lower.term), lower);
+                self.older_rows.insert((index, lower.term), lower);
                 return;
             }
         };
+        // Same index and term, so the whole prefixes must be identical (§5.3).
         if first.id != id {
-            self.clash.get_or_insert((index, first, new));
+            self.conflict.get_or_insert((index, first, new));
         }
     }
 
@@ -71,28 +72,28 @@ impl LogMatching {
         self.rows.len() as Index
     }
 
-    /// The id of the log that ends with the entry of this index and term; `None` if no log was observed with this
+    /// The id of the log that ends with the entry of this index and term; `NotLinearizable` if no log was observed with this
     /// entry.
-    pub(crate) fn id(&self, index: Index, term: Term) -> Option<Id> {
+    pub(crate) fn id(&self, index: Index, term: Term) -> Option<PrefixId> {
         let row = self.rows.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
-        if row.term == term { Some(row.id) } else { self.aside.get(&(index, term)).map(|row| row.id) }
+        if row.term == term { Some(row.id) } else { self.older_rows.get(&(index, term)).map(|row| row.id) }
     }
 
-    /// The last entry of the log that ends at this index and has this id; `None` if no such log was observed.
-    pub(crate) fn entry(&self, index: Index, id: Id) -> Option<Entry> {
+    /// The last entry of the log that ends at this index and has this id; `NotLinearizable` if no such log was observed.
+    pub(crate) fn entry(&self, index: Index, id: PrefixId) -> Option<Entry> {
         let row = self.rows.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
-        let aside = || self.aside.range((index, 0)..=(index, Term::MAX)).map(|(_, row)| row);
-        let row = if row.id == id { row } else { aside().find(|row| row.id == id)? };
+        let older = || self.older_rows.range((index, 0)..=(index, Term::MAX)).map(|(_, row)| row);
+        let row = if row.id == id { row } else { older().find(|row| row.id == id)? };
         Some(Entry { term: row.term, command: row.command })
     }
 
-    /// The changed part of a log has been read: reports the contradiction, if there was one.
+    /// Reports the conflict, if any, found while reading the changed part of a log.
     #[inline]
-    pub(crate) fn stepped(&mut self, at: At, findings: &mut Findings) {
+    pub(crate) fn on_step(&mut self, at: At, findings: &mut Findings) {
         if !self.rows.is_empty() {
             findings.observe(Property::LogMatching);
         }
-        if let Some((index, first, second)) = self.clash.take() {
+        if let Some((index, first, second)) = self.conflict.take() {
             findings.report(Property::LogMatching, at, || evidence(index, first, second));
         }
     }
@@ -100,9 +101,9 @@ impl LogMatching {
 
 /// The two entries. If they are equal, their prefixes differ.
 fn evidence(index: Index, first: Row, second: Row) -> Vec<Evidence> {
-    let holds = |row: Row, after_others| {
+    let entry_evidence = |row: Row, prefix_differs| {
         let entry = Entry { term: row.term, command: row.command };
-        Evidence::new(row.at, Statement::Holds { index, entry, after_others })
+        Evidence::new(row.at, Statement::Holds { index, entry, after_others: prefix_differs })
     };
-    vec![holds(first, false), holds(second, first.command == second.command)]
+    vec![entry_evidence(first, false), entry_evidence(second, first.command == second.command)]
 }

@@ -1,5 +1,6 @@
-//! Monotonicity (figure 2): commit and applied indexes never fall between a start of a node and its next crash. A
-//! matchIndex never falls while its leader leads the term. Also, matchIndex < nextIndex and applied <= commit <= last.
+//! Monotonicity (figure 2): commit and applied indexes never decrease between a node's start and its
+//! next crash. A matchIndex never decreases during a leader's term. Also, matchIndex < nextIndex and
+//! applied <= commit <= last.
 //!
 //! The checker compares an observation with the one before, and remembers the highest matchIndex for each leader and
 //! peer. After a step it checks only the peers that sent or received a message in this step. The audit checks all of
@@ -10,7 +11,7 @@ use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::Check;
 use crate::observe::{Observation, Observe, Role};
 use crate::property::Property;
-use crate::state::observations::Seen;
+use crate::state::observations::ObservedStep;
 use crate::types::{At, Index, NodeId, Term};
 
 /// The matchIndex of each leader and peer, and which of them to check.
@@ -18,15 +19,15 @@ use crate::types::{At, Index, NodeId, Term};
 pub(crate) struct Monotonicity {
     voters: usize,
     /// One row for each leader, with one entry for each peer.
-    matched: Vec<Matched>,
-    /// For each node, the peers that it exchanged messages with in its present step, as a set.
-    touched: Vec<u64>,
+    match_indexes: Vec<MatchRecord>,
+    /// For each node, the peers that it exchanged messages with in its current step, as a set.
+    active_peers: Vec<u64>,
     /// The nodes whose disks were wiped, and their terms at the time.
     wiped: Vec<(NodeId, Term)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Matched {
+struct MatchRecord {
     index: Index,
     at: At,
 }
@@ -34,78 +35,84 @@ struct Matched {
 impl Monotonicity {
     pub(crate) fn reset(&mut self, voters: usize) {
         self.voters = voters;
-        self.matched.clear();
-        self.matched.resize(voters * voters, Matched::default());
+        self.match_indexes.clear();
+        self.match_indexes.resize(voters * voters, MatchRecord::default());
         self.wiped.clear();
-        self.touched.clear();
-        self.touched.resize(voters, 0);
+        self.active_peers.clear();
+        self.active_peers.resize(voters, 0);
     }
 
-    /// The present step of `node` receives a message from `peer` or sends one to it.
+    /// Records that the current step of `node` exchanges a message with `peer`.
     #[inline]
-    pub(crate) fn touch(&mut self, node: NodeId, peer: NodeId) {
+    pub(crate) fn mark_peer(&mut self, node: NodeId, peer: NodeId) {
         if peer.slot() < self.voters {
-            self.touched[node.slot()] |= peer.bit();
+            self.active_peers[node.slot()] |= peer.bit();
         }
     }
 
-    /// These nodes have joined or left the voters or the learners, according to this leader. It may begin anew with them.
-    pub(crate) fn forget(&mut self, leader: NodeId, nodes: u64) {
-        let row = &mut self.matched[leader.slot() * self.voters..][..self.voters];
-        let gone = |(node, _): &(usize, &mut Matched)| nodes >> node & 1 == 1;
-        row.iter_mut().enumerate().filter(gone).for_each(|(_, matched)| *matched = Matched::default());
+    /// Forgets the matchIndex of nodes that have joined or left this leader's voters or learners, because
+    /// the leader may reset their progress.
+    pub(crate) fn reset_peers(&mut self, leader: NodeId, nodes: u64) {
+        let row = &mut self.match_indexes[leader.slot() * self.voters..][..self.voters];
+        let is_reset = |(node, _): &(usize, &mut MatchRecord)| nodes >> node & 1 == 1;
+        row.iter_mut()
+            .enumerate()
+            .filter(is_reset)
+            .for_each(|(_, matched)| *matched = MatchRecord::default());
     }
 
     /// The node lost the entries that it acknowledged up to `term`. Leaders of those terms may lower its
     /// matchIndex, and repeatedly, because acknowledgements from before the wipe can still be in flight.
-    pub(crate) fn wiped(&mut self, node: NodeId, term: Term) {
+    pub(crate) fn on_wipe(&mut self, node: NodeId, term: Term) {
         self.wiped.push((node, term));
     }
 
-    pub(crate) fn crashed(&mut self, node: NodeId) {
-        self.touched[node.slot()] = 0;
+    pub(crate) fn on_crash(&mut self, node: NodeId) {
+        self.active_peers[node.slot()] = 0;
     }
 
     #[inline]
-    pub(crate) fn stepped(
+    pub(crate) fn on_step(
         &mut self,
-        seen: &Seen,
+        step: &ObservedStep,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
         findings.observe(Property::Monotonicity);
-        let (before, now) = (&seen.before, &seen.now);
-        let falls = now.commit_index < before.commit_index || now.last_applied < before.last_applied;
+        let (before, after) = (&step.before, &step.after);
+        let decreased = after.commit_index < before.commit_index || after.last_applied < before.last_applied;
         // Entries that a snapshot covers are committed, even if the node restarted with a lower commit index.
-        let ahead = now.last_applied > now.commit_index && now.last_applied > replica.snapshot().0;
-        let crosses = ahead || now.commit_index > now.last_index;
-        if falls || crosses {
-            report(seen, findings);
+        let applied_ahead =
+            after.last_applied > after.commit_index && after.last_applied > replica.snapshot().0;
+        let out_of_bounds = applied_ahead || after.commit_index > after.last_index;
+        if decreased || out_of_bounds {
+            report(step, findings);
         }
-        if seen.elected() {
-            let row = seen.at.node.slot() * self.voters;
-            self.matched[row..row + self.voters].fill(Matched::default());
+        // matchIndex is reinitialized after each election (figure 2).
+        if step.became_leader() {
+            let row = step.at.node.slot() * self.voters;
+            self.match_indexes[row..row + self.voters].fill(MatchRecord::default());
         }
     }
 
     /// Checks the peers of this step, if the node is leader.
     #[inline]
-    pub(crate) fn progress(
+    pub(crate) fn check_progress(
         &mut self,
         at: At,
-        now: &Observation,
+        after: &Observation,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        let peers = std::mem::take(&mut self.touched[at.node.slot()]);
-        if peers != 0 && now.role == Role::Leader {
-            self.peers(at, now.term, peers, replica, findings);
+        let peers = std::mem::take(&mut self.active_peers[at.node.slot()]);
+        if peers != 0 && after.role == Role::Leader {
+            self.check_peers(at, after.term, peers, replica, findings);
         }
     }
 
-    /// Checks what the leader knows about these peers.
+    /// Checks the leader's matchIndex and nextIndex for these peers.
     #[inline(never)]
-    pub(crate) fn peers(
+    pub(crate) fn check_peers(
         &mut self,
         at: At,
         term: Term,
@@ -116,12 +123,12 @@ impl Monotonicity {
         while peers != 0 {
             let peer = NodeId(peers.trailing_zeros() as u8);
             peers &= peers - 1;
-            self.peer(at, term, peer, replica, findings);
+            self.check_peer(at, term, peer, replica, findings);
         }
     }
 
     #[inline]
-    fn peer(
+    fn check_peer(
         &mut self,
         at: At,
         term: Term,
@@ -132,8 +139,10 @@ impl Monotonicity {
         let Some(progress) = replica.progress(peer) else { return };
         findings.exercise(Check::MatchIndex);
         let (index, next) = (progress.match_index, progress.next_index);
-        let matched = &mut self.matched[at.node.slot() * self.voters + peer.slot()];
-        if index < matched.index && !self.wiped.iter().any(|&(node, lost)| node == peer && term <= lost) {
+        let matched = &mut self.match_indexes[at.node.slot() * self.voters + peer.slot()];
+        if index < matched.index
+            && !self.wiped.iter().any(|&(node, wiped_term)| node == peer && term <= wiped_term)
+        {
             let before = *matched;
             let fact = move |at, index| Evidence::new(at, Statement::MatchIndex { term, index, peer });
             let facts = move || vec![fact(before.at, before.index), fact(at, index)];
@@ -145,37 +154,37 @@ impl Monotonicity {
             findings.report(Property::Monotonicity, at, facts);
         }
         if index > matched.index {
-            *matched = Matched { index, at };
+            *matched = MatchRecord { index, at };
         }
     }
 
-    /// Reports a log that changed by more entries than can be true.
+    /// Reports a log that changed by an implausibly large number of entries.
     #[cold]
-    pub(crate) fn unbelievable(at: At, last_before: Index, last: Index, findings: &mut Findings) {
-        let followed = Statement::FollowedUpTo { index: last_before };
+    pub(crate) fn report_implausible_log(at: At, last_before: Index, last: Index, findings: &mut Findings) {
+        let tracked = Statement::FollowedUpTo { index: last_before };
         let reported = Statement::ReportedTooFar { last };
         findings.report(Property::Monotonicity, at, || {
-            vec![Evidence::new(at, followed), Evidence::new(at, reported)]
+            vec![Evidence::new(at, tracked), Evidence::new(at, reported)]
         });
     }
 }
 
 /// Reports the first of the four rules that the observation violates.
 #[cold]
-fn report(seen: &Seen, findings: &mut Findings) {
-    let (before, now) = (&seen.before, &seen.now);
+fn report(step: &ObservedStep, findings: &mut Findings) {
+    let (before, after) = (&step.before, &step.after);
     let commit = |index| Statement::CommitIndex { index };
     let applied = |index| Statement::AppliedUpTo { index };
     let last = |last| Statement::LogUpTo { last };
-    let facts = if now.commit_index < before.commit_index {
-        [(seen.before_at, commit(before.commit_index)), (seen.at, commit(now.commit_index))]
-    } else if now.last_applied < before.last_applied {
-        [(seen.before_at, applied(before.last_applied)), (seen.at, applied(now.last_applied))]
-    } else if now.last_applied > now.commit_index {
-        [(seen.at, commit(now.commit_index)), (seen.at, applied(now.last_applied))]
+    let facts = if after.commit_index < before.commit_index {
+        [(step.before_at, commit(before.commit_index)), (step.at, commit(after.commit_index))]
+    } else if after.last_applied < before.last_applied {
+        [(step.before_at, applied(before.last_applied)), (step.at, applied(after.last_applied))]
+    } else if after.last_applied > after.commit_index {
+        [(step.at, commit(after.commit_index)), (step.at, applied(after.last_applied))]
     } else {
-        [(seen.at, last(now.last_index)), (seen.at, commit(now.commit_index))]
+        [(step.at, last(after.last_index)), (step.at, commit(after.commit_index))]
     };
-    let facts = || facts.into_iter().map(|(at, says)| Evidence::new(at, says)).collect();
-    findings.report(Property::Monotonicity, seen.at, facts);
+    let facts = || facts.into_iter().map(|(at, statement)| Evidence::new(at, statement)).collect();
+    findings.report(Property::Monotonicity, step.at, facts);
 }

@@ -30,8 +30,8 @@ struct Vote {
 
 /// The candidate that a message votes for: the receiver of a granted reply, or the sender of a RequestVote.
 #[inline]
-pub(crate) fn vote(at: At, to: NodeId, brief: &MessageInfo) -> Option<NodeId> {
-    match (brief.kind, brief.granted) {
+pub(crate) fn voted_candidate(at: At, to: NodeId, info: &MessageInfo) -> Option<NodeId> {
+    match (info.kind, info.granted) {
         (Kind::RequestVote, _) => Some(at.node),
         (Kind::RequestVoteReply, Some(true)) => Some(to),
         (Kind::RequestVoteReply | Kind::AppendEntries | Kind::AppendEntriesReply, _)
@@ -45,30 +45,31 @@ impl OneVoteATerm {
         self.votes.iter_mut().for_each(ByTerm::clear);
     }
 
-    /// A node sends a message. `leader` returns the observed leader of the message's term, if there is one.
+    /// Checks the vote in a sent message, if any. `leader` returns the known leader of the message's term.
     #[inline]
-    pub(crate) fn sent(
+    pub(crate) fn on_send(
         &mut self,
         at: At,
         to: NodeId,
-        brief: &MessageInfo,
+        info: &MessageInfo,
         leader: impl FnOnce() -> Option<NodeId>,
         findings: &mut Findings,
     ) {
-        let Some(candidate) = vote(at, to, brief) else { return };
+        let Some(candidate) = voted_candidate(at, to, info) else { return };
         findings.observe(Property::OneVoteATerm);
-        let (voter, term, vote) = (at.node, brief.term, Vote { candidate, at });
+        let (voter, term, vote) = (at.node, info.term, Vote { candidate, at });
         let first = *self.votes[voter.slot()].get_or_insert_with(term, || vote);
         if first.candidate != candidate && leader() != Some(candidate) {
-            let fact =
+            let evidence =
                 |vote: Vote| Evidence::new(vote.at, Statement::Voted { candidate: vote.candidate, term });
-            findings.report(Property::OneVoteATerm, at, || vec![fact(first), fact(vote)]);
+            findings.report(Property::OneVoteATerm, at, || vec![evidence(first), evidence(vote)]);
         }
     }
 
-    /// The node erased its durable vote for `candidate` and stayed in `term`. That is safe only if the vote
-    /// cannot count: it was never sent, the node gave up its own election, or another node is `leader`.
-    pub(crate) fn withdrew(
+    /// Checks a node that erased its durable vote for `candidate` and stayed in `term`. That is safe only
+    /// if the vote cannot count: it was never sent, the node abandoned its own election, or another node
+    /// is `leader`.
+    pub(crate) fn on_vote_erased(
         &self,
         at: At,
         term: Term,
@@ -86,17 +87,17 @@ impl OneVoteATerm {
     }
 
     /// Forgets the node's votes for itself from term `first` on: it crashed before they were durable.
-    pub(crate) fn lost_own_votes(&mut self, node: NodeId, first: Term) {
+    pub(crate) fn forget_own_votes(&mut self, node: NodeId, first: Term) {
         self.votes[node.slot()].retain(|term, vote| term < first || vote.candidate != node);
     }
 
-    /// Forgets all votes of a node, because a new node takes its name.
-    pub(crate) fn replaced(&mut self, node: NodeId) {
+    /// Forgets all votes of a node, because a new node reuses its id.
+    pub(crate) fn forget_node(&mut self, node: NodeId) {
         self.votes[node.slot()].clear();
     }
 
     /// Returns true if `voter` has voted in `term`.
-    pub(crate) fn voted(&self, voter: NodeId, term: Term) -> bool {
+    pub(crate) fn has_voted(&self, voter: NodeId, term: Term) -> bool {
         self.votes[voter.slot()].get(term).is_some()
     }
 }

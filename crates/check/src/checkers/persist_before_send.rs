@@ -3,9 +3,9 @@
 //! Rejections, pre-votes and heartbeat replies promise nothing. Neither does a RequestVote: the candidate's own
 //! vote must be durable only when it counts that vote to become leader.
 //!
-//! The checker remembers the term and vote on each disk. Terms and votes are judged when a message is sent. An
-//! acknowledged entry can be judged only at the end of the step, when the log in memory is known. So the checker stores
-//! the id of the disk's log when the message is sent, and compares it at the end of the step.
+//! The checker tracks the term and vote on each disk, and checks them when a message is sent. An
+//! acknowledged entry can be checked only at the end of the step, when the in-memory log is known. So the
+//! checker stores the prefix id of the durable log at the send, and compares it at the end of the step.
 
 use crate::checkers::one_vote_a_term;
 use crate::finding::Findings;
@@ -14,51 +14,52 @@ use crate::internal::exercised::Check;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
 use crate::state::logs::Log;
-use crate::state::prefix_ids::Id;
+use crate::state::prefix_ids::PrefixId;
 use crate::types::{At, Index, NodeId, Term};
 
-/// The term and vote on each disk, and the acknowledgements to judge.
+/// The term and vote on each disk, and the acknowledgements that remain to be checked.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PersistBeforeSend {
-    nodes: Vec<Sender>,
+    nodes: Vec<SenderState>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Sender {
+struct SenderState {
     term: Term,
     vote: Option<NodeId>,
-    /// When the disk received the term and the vote.
+    /// When the term and the vote became durable.
     at: At,
     /// The last term in which the node requested votes, as long as its own vote is not durable.
     unsynced_candidacy: Option<Term>,
     /// The acknowledgements of the unfinished step.
-    acknowledged: Vec<Acknowledged>,
+    pending_acks: Vec<PendingAck>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Acknowledged {
+struct PendingAck {
     term: Term,
     index: Index,
     /// The id of the disk's log up to `index` when the message was sent.
-    durable: Option<Id>,
+    durable_id: Option<PrefixId>,
     to: NodeId,
     at: At,
 }
 
 impl PersistBeforeSend {
     pub(crate) fn reset(&mut self, voters: usize) {
-        self.nodes.resize_with(voters, Sender::default);
+        self.nodes.resize_with(voters, SenderState::default);
         for node in &mut self.nodes {
             (node.term, node.vote, node.at) = (0, None, At::default());
             node.unsynced_candidacy = None;
-            node.acknowledged.clear();
+            node.pending_acks.clear();
         }
     }
 
-    pub(crate) fn durable(&mut self, at: At, term: Term, vote: Option<NodeId>) {
+    pub(crate) fn on_durable(&mut self, at: At, term: Term, vote: Option<NodeId>) {
         let node = &mut self.nodes[at.node.slot()];
         (node.term, node.vote, node.at) = (term, vote, at);
-        node.unsynced_candidacy = node.unsynced_candidacy.filter(|&term| !node.holds(term, Some(at.node)));
+        node.unsynced_candidacy =
+            node.unsynced_candidacy.filter(|&term| !node.is_durable(term, Some(at.node)));
     }
 
     /// The vote in `term` that is on the node's disk.
@@ -69,30 +70,32 @@ impl PersistBeforeSend {
 
     /// Returns true if the message promises a term or a vote that is not durable.
     #[inline]
-    pub(crate) fn sent(
+    pub(crate) fn on_send(
         &mut self,
         at: At,
         to: NodeId,
-        brief: &MessageInfo,
+        info: &MessageInfo,
         log: &Log,
         findings: &mut Findings,
     ) -> bool {
         findings.observe(Property::PersistBeforeSend);
         let node = &mut self.nodes[at.node.slot()];
-        if let Some(index) = brief.acknowledged.filter(|&index| index > 0) {
+        if let Some(index) = info.acknowledged.filter(|&index| index > 0) {
             findings.exercise(Check::Acknowledgements);
-            node.acknowledged.push(Acknowledged {
-                term: brief.term,
+            node.pending_acks.push(PendingAck {
+                term: info.term,
                 index,
-                durable: log.durable(index),
+                durable_id: log.durable(index),
                 to,
                 at,
             });
         }
-        if node.holds(brief.term, one_vote_a_term::vote(at, to, brief)) || node.sends_early(brief, log) {
+        if node.is_durable(info.term, one_vote_a_term::voted_candidate(at, to, info))
+            || node.may_send_unsynced(info, log)
+        {
             return false;
         }
-        findings.report(Property::PersistBeforeSend, at, || node.evidence(at, to, brief));
+        findings.report(Property::PersistBeforeSend, at, || node.evidence(at, to, info));
         true
     }
 
@@ -102,9 +105,9 @@ impl PersistBeforeSend {
         self.nodes[node.slot()].unsynced_candidacy == Some(term)
     }
 
-    /// The node became leader of `term`, and needed its own vote for that.
+    /// Reports a node that needed its own vote to become leader of `term`, if that vote is not durable.
     #[cold]
-    pub(crate) fn counted_own_vote(&self, at: At, term: Term, findings: &mut Findings) {
+    pub(crate) fn check_own_vote(&self, at: At, term: Term, findings: &mut Findings) {
         let node = &self.nodes[at.node.slot()];
         if self.has_unsynced_vote(at.node, term) {
             let request = MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() };
@@ -112,90 +115,90 @@ impl PersistBeforeSend {
         }
     }
 
-    /// Returns true if the node has sent acknowledgements that are not judged yet.
+    /// Returns true if the node has sent acknowledgements that have not been checked yet.
     #[inline]
-    pub(crate) fn has_spoken(&self, node: NodeId) -> bool {
-        !self.nodes[node.slot()].acknowledged.is_empty()
+    pub(crate) fn has_pending_acks(&self, node: NodeId) -> bool {
+        !self.nodes[node.slot()].pending_acks.is_empty()
     }
 
-    /// The step is over: compares its acknowledgements with the log in memory.
+    /// At the end of a step, checks that the entries it acknowledged were durable when it sent the reply.
     #[inline(never)]
-    pub(crate) fn stepped(
+    pub(crate) fn on_step(
         &mut self,
         at: At,
         log: &Log,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        let acknowledged = &mut self.nodes[at.node.slot()].acknowledged;
-        for acknowledged in &*acknowledged {
-            let is_durable =
-                acknowledged.durable.is_some() && acknowledged.durable == log.memory.id(acknowledged.index);
-            if !is_durable && !acknowledged.is_superseded(replica) {
-                findings.report(Property::PersistBeforeSend, at, || acknowledged.evidence());
+        let acks = &mut self.nodes[at.node.slot()].pending_acks;
+        for ack in &*acks {
+            let is_durable = ack.durable_id.is_some() && ack.durable_id == log.memory.id(ack.index);
+            if !is_durable && !ack.is_superseded(replica) {
+                findings.report(Property::PersistBeforeSend, at, || ack.evidence());
             }
         }
-        acknowledged.clear();
+        acks.clear();
     }
 
-    /// The node crashed, so its unfinished step has no end. If it lost votes for itself that were never durable,
+    /// Discards the crashed node's unfinished step. If it lost votes for itself that were never durable,
     /// returns the first term that this can affect.
-    pub(crate) fn crashed(&mut self, node: NodeId) -> Option<Term> {
+    pub(crate) fn on_crash(&mut self, node: NodeId) -> Option<Term> {
         let sender = &mut self.nodes[node.slot()];
-        sender.acknowledged.clear();
+        sender.pending_acks.clear();
         sender.unsynced_candidacy.take()?;
         Some(sender.term.saturating_add(Term::from(sender.vote == Some(node))))
     }
 }
 
-impl Sender {
+impl SenderState {
     /// Returns true if the disk has this term and vote, or a later term.
     #[inline]
-    fn holds(&self, term: Term, vote: Option<NodeId>) -> bool {
+    fn is_durable(&self, term: Term, vote: Option<NodeId>) -> bool {
         self.term >= term && (vote.is_none() || self.term > term || self.vote == vote)
     }
 
     /// Records a message that is ahead of the disk. Returns true if that is safe.
     #[cold]
-    fn sends_early(&mut self, brief: &MessageInfo, log: &Log) -> bool {
-        if brief.kind != Kind::RequestVote {
-            return brief.granted == Some(false)
-                || matches!(brief.kind.standard_name(), "PreVote" | "PreVoteReply" | "HeartbeatReply");
+    fn may_send_unsynced(&mut self, info: &MessageInfo, log: &Log) -> bool {
+        // Rejections, pre-votes and heartbeat replies promise nothing, so they need no fsync.
+        if info.kind != Kind::RequestVote {
+            return info.granted == Some(false)
+                || matches!(info.kind.standard_name(), "PreVote" | "PreVoteReply" | "HeartbeatReply");
         }
-        self.unsynced_candidacy = Some(brief.term);
+        self.unsynced_candidacy = Some(info.term);
         // After losing both the term and entries, the node could reuse the term, and win it with votes that
         // were granted for a log that it no longer has.
         let last = log.memory.last_index();
-        self.term == brief.term || log.durable(last) == log.memory.id(last)
+        self.term == info.term || log.durable(last) == log.memory.id(last)
     }
 
     /// The content of the disk, and the message that contradicts it.
-    fn evidence(&self, at: At, to: NodeId, brief: &MessageInfo) -> Vec<Evidence> {
-        let term = brief.term;
+    fn evidence(&self, at: At, to: NodeId, info: &MessageInfo) -> Vec<Evidence> {
+        let term = info.term;
         let disk = Statement::DiskHolds { term: self.term, vote: self.vote };
-        let message = match one_vote_a_term::vote(at, to, brief) {
+        let message = match one_vote_a_term::voted_candidate(at, to, info) {
             Some(candidate) => Statement::Voted { candidate, term },
-            None => Statement::Sent { kind: brief.kind, term, to },
+            None => Statement::Sent { kind: info.kind, term, to },
         };
         vec![Evidence::about(at.node, self.at, disk), Evidence::new(at, message)]
     }
 }
 
-impl Acknowledged {
+impl PendingAck {
     /// Returns true if a later leader replaced the entry while the acknowledgement waited for the disk. That
     /// leader was elected without the entry, so the earlier one cannot reach a quorum for it.
     #[cold]
     fn is_superseded(&self, replica: &(impl Observe + ?Sized)) -> bool {
-        let now = replica.look();
-        (1..now.term).contains(&self.term)
-            && (self.durable.is_some()
-                || self.index > now.last_index
+        let state = replica.look();
+        (1..state.term).contains(&self.term)
+            && (self.durable_id.is_some()
+                || self.index > state.last_index
                 || replica.term(self.index).is_none_or(|term| term > self.term))
     }
 
     /// The content of the disk, and the acknowledgement that contradicts it.
     fn evidence(self) -> Vec<Evidence> {
-        let disk = Statement::DiskLacks { index: self.index, other: self.durable.is_some() };
+        let disk = Statement::DiskLacks { index: self.index, other: self.durable_id.is_some() };
         let message = Statement::Acknowledged { index: self.index, to: self.to };
         vec![Evidence::new(self.at, disk), Evidence::new(self.at, message)]
     }

@@ -1,4 +1,4 @@
-//! Snapshot chunks add up to the snapshot (§7, figure 13).
+//! A restored snapshot must have all of its chunks (§7, figure 13).
 //!
 //! Messages carry only a handle to the state, so a node could restore a snapshot of which it has a single
 //! chunk. This checker models the file that a real node would assemble.
@@ -11,7 +11,7 @@ use std::hash::{Hash, Hasher};
 
 /// The snapshot file of one node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Assembly {
+pub(crate) struct SnapshotAssembly {
     /// Sorted by number.
     chunks: Vec<Chunk>,
     /// The snapshots that the node has in full and has not restored yet.
@@ -29,27 +29,29 @@ pub(crate) struct Chunk {
     pub(crate) count: u32,
 }
 
-impl Assembly {
+impl SnapshotAssembly {
     pub(crate) fn clear(&mut self) {
         self.chunks.clear();
         self.complete.clear();
         self.unnumbered = None;
     }
 
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn has_chunks(&self) -> bool {
         !self.chunks.is_empty()
     }
 
     pub(crate) fn store(&mut self, chunk: Chunk) {
         self.unnumbered.take_if(|index| *index == chunk.index);
+        // Chunk 1 starts a new file (figure 13).
         if chunk.number == 1 {
             self.chunks.clear();
         }
         match self.chunks.binary_search_by_key(&chunk.number, |stored| stored.number) {
-            Ok(place) => self.chunks[place] = chunk,
-            Err(place) => self.chunks.insert(place, chunk),
+            Ok(position) => self.chunks[position] = chunk,
+            Err(position) => self.chunks.insert(position, chunk),
         }
-        if self.chunks.len() >= chunk.count as usize && self.defect(chunk.at, chunk.index).is_none() {
+        if self.chunks.len() >= chunk.count as usize && self.first_bad_chunk(chunk.at, chunk.index).is_none()
+        {
             self.complete.push(chunk.index);
             self.complete.sort_unstable();
             self.complete.dedup();
@@ -60,19 +62,19 @@ impl Assembly {
         self.unnumbered = Some(index);
     }
 
-    pub(crate) fn restored(&mut self, at: At, index: Index, findings: &mut Findings) {
-        let is_whole = self.unnumbered.take() == Some(index) || self.complete.contains(&index);
-        if let Some(defect) = self.defect(at, index).filter(|_| !is_whole) {
+    pub(crate) fn on_restore(&mut self, at: At, index: Index, findings: &mut Findings) {
+        let is_complete = self.unnumbered.take() == Some(index) || self.complete.contains(&index);
+        if let Some(first_bad_chunk) = self.first_bad_chunk(at, index).filter(|_| !is_complete) {
             findings.report(Property::StateMachineSafety, at, || {
-                vec![Evidence::new(at, Statement::RestoresSnapshot { index }), defect]
+                vec![Evidence::new(at, Statement::RestoresSnapshot { index }), first_bad_chunk]
             });
         }
         self.chunks.retain(|chunk| chunk.index > index);
         self.complete.retain(|complete| *complete > index);
     }
 
-    /// The first missing or foreign chunk of a snapshot. `None` also if the file has no chunk of it.
-    fn defect(&self, at: At, index: Index) -> Option<Evidence> {
+    /// The first missing or foreign chunk of a snapshot. `NotLinearizable` also if the file has no chunk of it.
+    fn first_bad_chunk(&self, at: At, index: Index) -> Option<Evidence> {
         let count = self.chunks.iter().rfind(|chunk| chunk.index == index)?.count;
         let mut chunks = self.chunks.iter();
         (1..=count).find_map(|number| match chunks.next().filter(|chunk| chunk.number == number) {
@@ -84,7 +86,7 @@ impl Assembly {
         })
     }
 
-    /// Hashes what decides later verdicts, without times and steps.
+    /// Hashes the state that affects later checks, excluding times and step numbers.
     pub(crate) fn fingerprint(&self, hasher: &mut impl Hasher) {
         self.chunks.iter().for_each(|chunk| (chunk.index, chunk.number, chunk.count).hash(hasher));
         self.complete.iter().for_each(|index| index.hash(hasher));

@@ -1,10 +1,10 @@
 //! State Machine Safety (§5.4.3): replicas apply the same command at the same index, in order and without gaps. After
 //! it, their state machines are equal, and their results are too.
 //!
-//! The checker remembers the first application of each index, with the result and the hash of the state after it. The
-//! world may read these instead of running a state machine again: after equal commands, result and state are equal by
-//! definition, and only the commands are judged. Otherwise, a replica whose result or hash differs violates the
-//! property.
+//! The checker records the first application of each index, with its result and state hash. The
+//! simulator may reuse these instead of running the state machine again: equal commands then give equal
+//! results and states by definition, and only the commands are checked. Otherwise, a replica whose
+//! result or hash differs violates the property.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Effect, Evidence, Statement};
@@ -18,37 +18,37 @@ use std::ops::RangeInclusive;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StateMachineSafety {
     /// One row per index, starting with index 1.
-    applied: Vec<Applied>,
+    applied: Vec<Application>,
     /// How far each node has applied since its last start.
-    reached: Vec<Reached>,
+    positions: Vec<AppliedPosition>,
 }
 
 /// The application of an entry by a node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Applied {
+pub(crate) struct Application {
     pub(crate) command: Option<Command>,
-    /// The answer of the state machine; 0 without a command.
+    /// The state machine's result; 0 without a command.
     pub(crate) result: Value,
     /// The hash of the state after the entry.
     pub(crate) state_hash: u64,
     pub(crate) at: At,
 }
 
-impl Applied {
-    fn same(&self, other: &Self) -> bool {
+impl Application {
+    fn matches(&self, other: &Self) -> bool {
         (self.command, self.result, self.state_hash) == (other.command, other.result, other.state_hash)
     }
 }
 
 /// The last index that a node has applied, and when.
 #[derive(Clone, Copy, Debug, Default)]
-struct Reached {
+struct AppliedPosition {
     index: Index,
     time: Nanos,
     step: u32,
 }
 
-impl Reached {
+impl AppliedPosition {
     fn new(index: Index, at: At) -> Self {
         Self { index, time: at.time, step: at.step }
     }
@@ -61,13 +61,13 @@ impl Reached {
 impl StateMachineSafety {
     pub(crate) fn reset(&mut self, voters: usize) {
         self.applied.clear();
-        self.reached.clear();
-        self.reached.resize(voters, Reached::default());
+        self.positions.clear();
+        self.positions.resize(voters, AppliedPosition::default());
     }
 
-    /// A node crashed. Its state machine is gone and starts again from the first index or from a snapshot.
-    pub(crate) fn crashed(&mut self, at: At) {
-        self.reached[at.node.slot()] = Reached::new(0, at);
+    /// Resets a crashed node's position: its state machine restarts from index 1 or from a snapshot.
+    pub(crate) fn on_crash(&mut self, at: At) {
+        self.positions[at.node.slot()] = AppliedPosition::new(0, at);
     }
 
     /// The highest index that any node has applied.
@@ -76,52 +76,53 @@ impl StateMachineSafety {
         self.applied.len() as Index
     }
 
-    /// The first application of an index; `None` if no node has applied it.
+    /// The first application of an index; `NotLinearizable` if no node has applied it.
     #[inline]
-    pub(crate) fn first(&self, index: Index) -> Option<&Applied> {
-        self.applied.get(row(index))
+    pub(crate) fn first(&self, index: Index) -> Option<&Application> {
+        self.applied.get(row_of(index))
     }
 
-    /// Judges an application. Returns true if it is the first one of this index by any node.
+    /// Checks an applied entry. Returns true if no node has applied this index before.
     #[inline(always)]
-    pub(crate) fn applied(&mut self, index: Index, now: Applied, findings: &mut Findings) -> bool {
-        self.reaches(now.at, index..=index, now.command, findings);
-        match self.applied.get(row(index)) {
-            Some(first) if first.same(&now) => {}
+    pub(crate) fn on_apply(&mut self, index: Index, current: Application, findings: &mut Findings) -> bool {
+        self.advance(current.at, index..=index, current.command, findings);
+        match self.applied.get(row_of(index)) {
+            Some(first) if first.matches(&current) => {}
             Some(first) => {
                 let first = *first;
                 let before = self.first(index - 1).map_or(0, |before| before.state_hash);
-                findings.report(Property::StateMachineSafety, now.at, move || {
-                    differing(index, before, first, now)
+                findings.report(Property::StateMachineSafety, current.at, move || {
+                    divergence_evidence(index, before, first, current)
                 });
             }
-            None if row(index) == self.applied.len() => {
-                self.applied.push(now);
+            None if row_of(index) == self.applied.len() => {
+                self.applied.push(current);
                 return true;
             }
+            // The node skipped an index, which was reported above.
             None => {}
         }
         false
     }
 
-    /// Another node has applied these indexes before, with the same results and states.
-    pub(crate) fn applied_again(&mut self, at: At, indexes: RangeInclusive<Index>, findings: &mut Findings) {
+    /// Checks a node that applies indexes with the same results and states as another node did before.
+    pub(crate) fn on_reapply(&mut self, at: At, indexes: RangeInclusive<Index>, findings: &mut Findings) {
         let command = self.first(*indexes.start()).and_then(|first| first.command);
-        self.reaches(at, indexes, command, findings);
+        self.advance(at, indexes, command, findings);
     }
 
-    /// A node restores a snapshot. `claimed` is the last index that the snapshot claims to cover.
-    pub(crate) fn restored(&mut self, at: At, claimed: Index, state: State, findings: &mut Findings) {
-        self.reached[at.node.slot()] = Reached::new(state.applied, at);
-        self.snapshot(at, Statement::RestoresSnapshot { index: claimed }, (claimed, state), findings);
+    /// Checks a restored snapshot. `claimed` is the last index that the snapshot claims to cover.
+    pub(crate) fn on_restore(&mut self, at: At, claimed: Index, state: State, findings: &mut Findings) {
+        self.positions[at.node.slot()] = AppliedPosition::new(state.applied, at);
+        self.check_snapshot(at, Statement::RestoresSnapshot { index: claimed }, (claimed, state), findings);
     }
 
-    /// Judges the state in a snapshot that a node writes or restores. `claimed` is the last index that the snapshot
-    /// claims to cover.
-    pub(crate) fn snapshot(
+    /// Checks the state in a snapshot that a node writes or restores. `claimed` is the last index that the
+    /// snapshot claims to cover.
+    pub(crate) fn check_snapshot(
         &self,
         at: At,
-        does: Statement,
+        action: Statement,
         (claimed, state): (Index, State),
         findings: &mut Findings,
     ) {
@@ -129,14 +130,14 @@ impl StateMachineSafety {
         let first = self.first(state.applied).copied();
         if state.applied != claimed || first.is_some_and(|first| first.state_hash != state.hash) {
             findings.report(Property::StateMachineSafety, at, || {
-                vec![Evidence::new(at, does), other(at, claimed, state, first)]
+                vec![Evidence::new(at, action), snapshot_mismatch(at, claimed, state, first)]
             });
         }
     }
 
-    /// A node applies these indexes. `command` is the command of the first one.
+    /// Advances a node's applied position, and reports a gap or a repeat. `command` is that of the first index.
     #[inline(always)]
-    fn reaches(
+    fn advance(
         &mut self,
         at: At,
         indexes: RangeInclusive<Index>,
@@ -145,52 +146,58 @@ impl StateMachineSafety {
     ) {
         findings.observe(Property::StateMachineSafety);
         let (first, last) = indexes.into_inner();
-        let reached = &mut self.reached[at.node.slot()];
-        if reached.index.checked_add(1) != Some(first) {
-            gap(*reached, at, first, command, findings);
+        let position = &mut self.positions[at.node.slot()];
+        if position.index.checked_add(1) != Some(first) {
+            report_gap(*position, at, first, command, findings);
         }
-        *reached = Reached::new(last, at);
+        *position = AppliedPosition::new(last, at);
     }
 }
 
-/// The fact that the snapshot holds a state other than the one after its last index.
-fn other(at: At, claimed: Index, state: State, first: Option<Applied>) -> Evidence {
+/// The evidence that a snapshot's state differs from the state at its last index.
+fn snapshot_mismatch(at: At, claimed: Index, state: State, first: Option<Application>) -> Evidence {
     match first.filter(|_| state.applied == claimed) {
         None => Evidence::new(at, Statement::SnapshotState { applied: state.applied }),
-        Some(Applied { at, state_hash: was, .. }) => {
+        Some(Application { at, state_hash: was, .. }) => {
             Evidence::new(at, Statement::OtherSnapshotState { index: claimed, was, is: state.hash })
         }
     }
 }
 
-/// The row of an index. Index 0 has none, and gets a position that no table has.
-fn row(index: Index) -> usize {
+/// The table row of a log index. Index 0 has none, and maps to an out-of-range position.
+fn row_of(index: Index) -> usize {
     index.checked_sub(1).and_then(|row| usize::try_from(row).ok()).unwrap_or(usize::MAX)
 }
 
 /// Reports a node that skipped an index or applied one again.
 #[cold]
-fn gap(before: Reached, at: At, index: Index, command: Option<Command>, findings: &mut Findings) {
+fn report_gap(
+    before: AppliedPosition,
+    at: At,
+    index: Index,
+    command: Option<Command>,
+    findings: &mut Findings,
+) {
     findings.report(Property::StateMachineSafety, at, || {
-        let reached = Statement::HadApplied { index: before.index };
-        let now = Statement::Applied { index, command, then: Effect::Untold };
-        vec![Evidence::new(before.at(at.node), reached), Evidence::new(at, now)]
+        let had_applied = Statement::HadApplied { index: before.index };
+        let applied = Statement::Applied { index, command, then: Effect::Untold };
+        vec![Evidence::new(before.at(at.node), had_applied), Evidence::new(at, applied)]
     });
 }
 
 /// The two different applications of an index. If the commands are equal, the states or the results differ. `before` is
 /// the hash of the state before the entry.
-fn differing(index: Index, before: u64, first: Applied, second: Applied) -> Vec<Evidence> {
+fn divergence_evidence(index: Index, before: u64, first: Application, second: Application) -> Vec<Evidence> {
     let same_command = first.command == second.command;
     let same_state = first.state_hash == second.state_hash;
-    let fact = |applied: Applied| {
-        let then = match (same_command, same_state) {
+    let evidence = |applied: Application| {
+        let effect = match (same_command, same_state) {
             (false, _) => Effect::Untold,
             (true, true) => Effect::Result(applied.result),
             (true, false) if applied.state_hash == before => Effect::SameState(before),
             (true, false) => Effect::State(applied.state_hash),
         };
-        Evidence::new(applied.at, Statement::Applied { index, command: applied.command, then })
+        Evidence::new(applied.at, Statement::Applied { index, command: applied.command, then: effect })
     };
-    vec![fact(first), fact(second)]
+    vec![evidence(first), evidence(second)]
 }

@@ -1,11 +1,11 @@
-//! Which leader each node has heard last. This decides two things in an election.
+//! Tracks each node's last contact with a leader, for two rules about elections.
 //!
-//! - Stays with leader (thesis §4.2.3): a node with CheckQuorum that hears a leader does not vote for a candidate, unless
-//!   that leader has told the candidate to stand (§3.10). Leases depend on this.
-//! - A node that hears a leader grants no pre-vote; `pre_vote_by_the_rule` judges this.
+//! - Stays with leader (thesis §4.2.3): with CheckQuorum, a node with an active leader does not vote for
+//!   a candidate, unless that leader sent the candidate TimeoutNow (§3.10). Leases depend on this.
+//! - A node with an active leader grants no pre-vote; `pre_vote_by_the_rule` checks this.
 //!
-//! A node hears a leader for the shortest election timeout after each of its messages, by its own clock; the world says
-//! how long that is. A node that has entered a newer term since then is not judged.
+//! A leader is active for the min election timeout after each of its messages, by the receiver's clock;
+//! the simulator supplies that duration. A node that has entered a newer term since is not checked.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -13,159 +13,168 @@ use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
 use crate::types::{At, Nanos, NodeId, Term};
 
-/// What the nodes have heard.
+/// Each node's last contact with a leader.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StaysWithLeader {
-    /// Whether any node needs this. Before that, nothing is remembered.
-    is_in_use: bool,
-    /// The orders to stand for election: the nodes, and the terms of the leaders.
-    told: Vec<(NodeId, Term)>,
+    /// Whether any node needs this checker. Nothing is recorded until then.
+    is_enabled: bool,
+    /// The TimeoutNow messages so far: the target, and the term of the leader.
+    timeout_nows: Vec<(NodeId, Term)>,
     voters: Vec<Voter>,
 }
 
-/// A message of a leader that a node has handled: when, from whom, and in which term.
-pub(crate) type Heard = (At, NodeId, Term);
+/// A message from a leader that a node has handled: the time, the sender and the term.
+pub(crate) type LeaderContact = (At, NodeId, Term);
 
-/// What is remembered of a node.
+/// The tracked state of one node.
 #[derive(Clone, Copy, Debug, Default)]
 struct Voter {
-    /// The last message of a leader.
-    heard: Option<Heard>,
+    /// The last message from a leader.
+    contact: Option<LeaderContact>,
     /// Whether the node has replied to that leader since.
     has_replied: bool,
-    /// For how long the node hears a leader after a message, in virtual time. 0 if the world has not said it.
-    patience: Nanos,
-    /// Whether the node promises to stay with its leader.
-    stays: bool,
+    /// How long a leader counts as active after a message, in virtual time. 0 if not set.
+    timeout: Nanos,
+    /// Whether the node promises to ignore candidates while it has an active leader.
+    is_sticky: bool,
     /// Whether it keeps this promise when it restarts.
-    remembers: bool,
+    survives_restart: bool,
     /// Whether its leases, if enabled, are strict. A message named `Heartbeat` then binds it too.
     has_strict_lease: bool,
-    /// The last candidate that has asked while the node heard a leader, with what it had heard.
-    asked: Option<(NodeId, Heard)>,
+    /// The last candidate that requested a vote while the node had an active leader, and that contact.
+    last_request: Option<(NodeId, LeaderContact)>,
 }
 
 impl StaysWithLeader {
     pub(crate) fn reset(&mut self, voters: usize) {
-        self.is_in_use = false;
-        self.told.clear();
+        self.is_enabled = false;
+        self.timeout_nows.clear();
         self.voters.clear();
         self.voters.resize(voters, Voter::default());
     }
 
-    /// Another checker needs to know who hears a leader.
-    pub(crate) fn begin(&mut self) {
-        self.is_in_use = true;
+    /// Starts tracking leader contact, because another checker needs it.
+    pub(crate) fn enable(&mut self) {
+        self.is_enabled = true;
     }
 
-    /// From now on, the node hears a leader for this long after each message.
-    pub(crate) fn has_patience(&mut self, node: NodeId, patience: Nanos) {
+    /// Sets how long a leader counts as active after each message.
+    pub(crate) fn set_timeout(&mut self, node: NodeId, timeout: Nanos) {
         let voter = &mut self.voters[node.slot()];
-        voter.heard = voter.heard.filter(|_| patience == voter.patience);
-        voter.patience = patience;
+        // After a change of the clock rate, it is unknown when the last contact expires.
+        voter.contact = voter.contact.filter(|_| timeout == voter.timeout);
+        voter.timeout = timeout;
     }
 
-    /// For how long the node hears a leader after a message; 0 if the world has not said it.
-    pub(crate) fn patience(&self, node: NodeId) -> Nanos {
-        self.voters[node.slot()].patience
+    /// How long a leader counts as active after a message; 0 if not set.
+    pub(crate) fn timeout(&self, node: NodeId) -> Nanos {
+        self.voters[node.slot()].timeout
     }
 
-    /// The node promises to stay with its leader.
-    pub(crate) fn promises(&mut self, node: NodeId, remembers: bool) {
-        self.is_in_use = true;
+    /// Records that the node promises to ignore candidates while it has an active leader.
+    pub(crate) fn set_sticky(&mut self, node: NodeId, survives_restart: bool) {
+        self.is_enabled = true;
         let voter = &mut self.voters[node.slot()];
-        (voter.stays, voter.remembers) = (true, remembers);
+        (voter.is_sticky, voter.survives_restart) = (true, survives_restart);
     }
 
     pub(crate) fn set_strict_lease(&mut self, node: NodeId, is_strict: bool) {
         self.voters[node.slot()].has_strict_lease = is_strict;
     }
 
-    /// The leader that this node hears now, if there is one in its term.
-    pub(crate) fn hears(&self, at: At, term: Term) -> Option<Heard> {
-        let Voter { heard, patience, .. } = self.voters[at.node.slot()];
-        heard.filter(|(heard_at, _, of)| *of == term && at.time - heard_at.time < patience)
+    /// The node's last contact with the leader of its term, if that leader is still active.
+    pub(crate) fn active_leader(&self, at: At, term: Term) -> Option<LeaderContact> {
+        let Voter { contact, timeout, .. } = self.voters[at.node.slot()];
+        contact.filter(|(contact_at, _, leader_term)| {
+            *leader_term == term && at.time - contact_at.time < timeout
+        })
     }
 
-    /// Like [`StaysWithLeader::hears`], except for a candidate that has not replied. It shows no sign of
+    /// Like [`StaysWithLeader::active_leader`], except for a candidate that has not replied. It shows no sign of
     /// having handled the message, which may still be queued behind a lost one or an fsync.
-    pub(crate) fn follows(&self, at: At, term: Term, role: Role) -> Option<Heard> {
-        self.hears(at, term).filter(|_| role != Role::Candidate || self.voters[at.node.slot()].has_replied)
+    pub(crate) fn acknowledged_leader(&self, at: At, term: Term, role: Role) -> Option<LeaderContact> {
+        self.active_leader(at, term)
+            .filter(|_| role != Role::Candidate || self.voters[at.node.slot()].has_replied)
     }
 
-    /// A node replies to an AppendEntries.
+    /// Records a node's reply to an AppendEntries.
     #[inline]
-    pub(crate) fn replied(&mut self, node: NodeId, to: NodeId) {
-        if self.is_in_use {
+    pub(crate) fn on_reply(&mut self, node: NodeId, to: NodeId) {
+        if self.is_enabled {
             let voter = &mut self.voters[node.slot()];
-            voter.has_replied |= voter.heard.is_some_and(|(_, leader, _)| leader == to);
+            voter.has_replied |= voter.contact.is_some_and(|(_, leader, _)| leader == to);
         }
     }
 
-    /// A node is about to handle a message. It knows `term`.
+    /// Records a message that a node in `term` is about to handle.
     #[inline]
-    pub(crate) fn received(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) {
-        if self.is_in_use {
-            self.heard(at, from, brief, term);
+    pub(crate) fn on_receive(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) {
+        if self.is_enabled {
+            self.record_message(at, from, info, term);
         }
     }
 
     #[inline(never)]
-    fn heard(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) {
+    fn record_message(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) {
         let voter = &self.voters[at.node.slot()];
-        let leads = matches!(brief.kind, Kind::AppendEntries | Kind::InstallSnapshot)
-            || voter.remembers && voter.has_strict_lease && brief.kind.standard_name() == "Heartbeat";
-        if leads && brief.term >= term {
+        let is_from_leader = matches!(info.kind, Kind::AppendEntries | Kind::InstallSnapshot)
+            || voter.survives_restart && voter.has_strict_lease && info.kind.standard_name() == "Heartbeat";
+        if is_from_leader && info.term >= term {
             let voter = &mut self.voters[at.node.slot()];
-            (voter.heard, voter.has_replied) = (Some((at, from, brief.term)), false);
-        } else if brief.kind == Kind::RequestVote {
-            let is_told = self.told.iter().any(|(node, of)| *node == from && brief.term == of + 1);
-            // A candidate of the leader's own term may get again what it got before the election was decided.
-            let hears = self
-                .hears(at, term)
-                .filter(|(_, leader, of)| *leader != from && !is_told && brief.term > *of);
-            self.voters[at.node.slot()].asked = hears.map(|heard| (from, heard));
-        } else if brief.term == 0 && brief.kind.standard_name() == "TimeoutNow" {
+            (voter.contact, voter.has_replied) = (Some((at, from, info.term)), false);
+        } else if info.kind == Kind::RequestVote {
+            let is_transfer = self
+                .timeout_nows
+                .iter()
+                .any(|(node, leader_term)| *node == from && info.term == leader_term + 1);
+            // A candidate of the leader's own term may be granted a vote again that it had received
+            // before the election was decided.
+            let active = self.active_leader(at, term).filter(|(_, leader, leader_term)| {
+                *leader != from && !is_transfer && info.term > *leader_term
+            });
+            self.voters[at.node.slot()].last_request = active.map(|contact| (from, contact));
+        } else if info.term == 0 && info.kind.standard_name() == "TimeoutNow" {
             // In hashicorp/raft this message has no term, so it applies to the receiver's.
-            self.tells(at.node, term);
+            self.record_timeout_now(at.node, term);
         }
     }
 
-    /// The node's election timer has run out, perhaps too early. If a lease may depend on the node, that is no excuse.
+    /// Forgets the leader contact when the election timer fires, which may be early. A node whose promise
+    /// may support a lease must keep it regardless.
     #[inline]
-    pub(crate) fn gives_up(&mut self, node: NodeId) {
-        if self.is_in_use {
+    pub(crate) fn on_election_timeout(&mut self, node: NodeId) {
+        if self.is_enabled {
             let voter = &mut self.voters[node.slot()];
-            voter.heard = voter.heard.filter(|_| voter.remembers);
+            voter.contact = voter.contact.filter(|_| voter.survives_restart);
         }
     }
 
-    /// A leader tells a node to stand for election.
-    pub(crate) fn tells(&mut self, to: NodeId, term: Term) {
-        if !self.told.contains(&(to, term)) {
-            self.told.push((to, term));
+    /// Records that a leader has sent TimeoutNow to a node.
+    pub(crate) fn record_timeout_now(&mut self, to: NodeId, term: Term) {
+        if !self.timeout_nows.contains(&(to, term)) {
+            self.timeout_nows.push((to, term));
         }
     }
 
-    /// A node grants its vote.
-    pub(crate) fn votes(&mut self, at: At, candidate: NodeId, findings: &mut Findings) {
-        let Voter { stays, asked, .. } = self.voters[at.node.slot()];
-        if !stays {
+    /// Checks that a granted vote was not requested while the node had an active leader.
+    pub(crate) fn on_vote(&mut self, at: At, candidate: NodeId, findings: &mut Findings) {
+        let Voter { is_sticky, last_request, .. } = self.voters[at.node.slot()];
+        if !is_sticky {
             return;
         }
         findings.observe(Property::StaysWithLeader);
-        if let Some((_, (heard_at, leader, term))) = asked.filter(|(from, _)| *from == candidate) {
+        if let Some((_, (contact_at, leader, term))) = last_request.filter(|(from, _)| *from == candidate) {
             findings.report(Property::StaysWithLeader, at, || {
-                let votes = Statement::VotedSoon { candidate, after: at.time - heard_at.time };
-                vec![Evidence::new(heard_at, Statement::Heard { leader, term }), Evidence::new(at, votes)]
+                let voted = Statement::VotedSoon { candidate, after: at.time - contact_at.time };
+                vec![Evidence::new(contact_at, Statement::Heard { leader, term }), Evidence::new(at, voted)]
             });
         }
     }
 
-    /// The node crashed. It no longer knows what it has heard, but it may still keep its promise.
-    pub(crate) fn crashed(&mut self, node: NodeId) {
+    /// Forgets a crashed node's leader contact, unless its promise survives restarts.
+    pub(crate) fn on_crash(&mut self, node: NodeId) {
         let voter = &mut self.voters[node.slot()];
-        voter.heard = voter.heard.filter(|_| voter.remembers);
-        (voter.stays, voter.asked) = (false, None);
+        voter.contact = voter.contact.filter(|_| voter.survives_restart);
+        (voter.is_sticky, voter.last_request) = (false, None);
     }
 }

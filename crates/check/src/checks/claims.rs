@@ -4,11 +4,11 @@
 //! A node's claims are checked at the end of their step, when its commit index and configuration are visible.
 
 use crate::checkers::membership::acknowledged_changes::{AcknowledgedChanges, DurableEntry};
-use crate::checkers::membership::configuration_use::Lineage;
-use crate::checkers::membership::configurations::{Configurations, Placed};
+use crate::checkers::membership::configuration_use::ConfigHistory;
+use crate::checkers::membership::configurations::{Configurations, IndexedConfig};
 use crate::checkers::pre_vote::pre_vote_quorum::PreVoteQuorum;
 use crate::checkers::reads::read_quorum::ReadQuorum;
-use crate::checkers::snapshots::Assembly;
+use crate::checkers::snapshots::SnapshotAssembly;
 use crate::checkers::transfer::completed_transfers::{CompletedTransfers, TransferClaim};
 use crate::checks::Checks;
 use crate::membership::Membership;
@@ -20,13 +20,13 @@ use crate::types::{At, Command, NodeId, Term};
 pub(super) struct Extensions {
     pub(super) changes: AcknowledgedChanges,
     pub(super) reads: ReadQuorum,
-    pub(super) assemblies: Vec<Assembly>,
+    pub(super) assemblies: Vec<SnapshotAssembly>,
     pub(super) configurations: Configurations,
     pub(super) transfers: CompletedTransfers,
     pub(super) pre_votes: PreVoteQuorum,
     claims: Vec<(At, Claim)>,
     /// Whether any checker needs [`Checks::delivered`].
-    pub(super) follows_messages: bool,
+    pub(super) tracks_messages: bool,
     /// The nodes that are configured for ReadIndex, and for leases, as sets.
     pub(super) read_index: u64,
     pub(super) leases: u64,
@@ -40,20 +40,20 @@ pub(super) enum Claim {
     Transfer(NodeId, TransferClaim),
     Read { command: Command, has_lease: bool },
     FollowerRead(Command),
-    Snapshot(Placed),
+    Snapshot(IndexedConfig),
 }
 
 impl Extensions {
     pub(super) fn reset(&mut self, nodes: usize) {
         self.changes.reset();
         self.reads.reset(nodes);
-        self.assemblies.resize_with(nodes, Assembly::default);
-        self.assemblies.iter_mut().for_each(Assembly::clear);
+        self.assemblies.resize_with(nodes, SnapshotAssembly::default);
+        self.assemblies.iter_mut().for_each(SnapshotAssembly::clear);
         self.configurations.reset();
         self.transfers.reset(nodes);
         self.pre_votes.reset(nodes);
         self.claims.clear();
-        (self.follows_messages, self.read_index, self.leases, self.misconfigured) = (false, 0, 0, 0);
+        (self.tracks_messages, self.read_index, self.leases, self.misconfigured) = (false, 0, 0, 0);
     }
 
     /// Returns true if no log has shown a configuration entry. The system may store them in its own format.
@@ -61,46 +61,46 @@ impl Extensions {
         self.configurations.is_empty()
     }
 
-    pub(super) fn crashed(&mut self, node: NodeId) {
+    pub(super) fn on_crash(&mut self, node: NodeId) {
         self.assemblies[node.slot()].clear();
-        self.transfers.crashed(node);
-        self.pre_votes.crashed(node);
+        self.transfers.on_crash(node);
+        self.pre_votes.on_crash(node);
         self.claims.retain(|(at, _)| at.node != node);
     }
 
     #[inline(never)]
-    pub(super) fn sent_named(&mut self, at: At, to: NodeId, kind: Kind) {
+    pub(super) fn on_send_named(&mut self, at: At, to: NodeId, kind: Kind) {
         match kind.standard_name() {
-            "PreVote" => self.pre_votes.requested(at),
+            "PreVote" => self.pre_votes.on_request(at),
             "TimeoutNow" => self.reads.sent_timeout_now(at, to),
             _ => {}
         }
     }
 
     #[inline(never)]
-    pub(super) fn received_named(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) {
-        match brief.kind.standard_name() {
-            "PreVoteReply" => self.pre_votes.replied(at, from, brief, term),
+    pub(super) fn on_receive_named(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) {
+        match info.kind.standard_name() {
+            "PreVoteReply" => self.pre_votes.on_reply(at, from, info, term),
             "TimeoutNow" => self.pre_votes.mark_target(at.node),
             _ => {}
         }
     }
 
     #[inline(never)]
-    fn delivered(&mut self, at: At, from: NodeId, sent_in: u32, brief: &MessageInfo) {
-        self.reads.received(at, from, sent_in);
+    fn delivered(&mut self, at: At, from: NodeId, sent_in: u32, info: &MessageInfo) {
+        self.reads.on_receive(at, from, sent_in);
         // A new leader can be heard before the step of its election ends, or crash in that step.
-        if self.transfers.is_open()
-            && (matches!(brief.kind, Kind::AppendEntries | Kind::InstallSnapshot)
-                || brief.kind.standard_name() == "Heartbeat")
+        if self.transfers.has_pending()
+            && (matches!(info.kind, Kind::AppendEntries | Kind::InstallSnapshot)
+                || info.kind.standard_name() == "Heartbeat")
         {
-            self.transfers.leads(from, brief.term);
+            self.transfers.record_leader(from, info.term);
         }
-        if brief.kind == Kind::InstallSnapshot
-            && brief.entries == 0
-            && self.assemblies[at.node.slot()].is_open()
+        if info.kind == Kind::InstallSnapshot
+            && info.entries == 0
+            && self.assemblies[at.node.slot()].has_chunks()
         {
-            self.assemblies[at.node.slot()].received_unnumbered(brief.prev_log_index);
+            self.assemblies[at.node.slot()].received_unnumbered(info.prev_log_index);
         }
     }
 }
@@ -108,37 +108,38 @@ impl Extensions {
 impl Checks {
     /// Like [`Checks::received`], for a message that is known to have been sent in step `sent_in`.
     #[inline]
-    pub fn delivered(&mut self, at: At, from: NodeId, sent_in: u32, brief: &MessageInfo) {
-        self.received(at, from, brief);
-        if self.extensions.follows_messages {
-            self.extensions.delivered(at, from, sent_in, brief);
+    pub fn delivered(&mut self, at: At, from: NodeId, sent_in: u32, info: &MessageInfo) {
+        self.received(at, from, info);
+        if self.extensions.tracks_messages {
+            self.extensions.delivered(at, from, sent_in, info);
         }
     }
 
-    pub(super) fn claim(&mut self, at: At, claim: Claim) {
-        self.extensions.claims.push((at, claim));
-        self.features.mark_busy(at.node);
+    pub(super) fn defer_claim(&mut self, at: At, defer_claim: Claim) {
+        self.extensions.claims.push((at, defer_claim));
+        self.features.mark_pending(at.node);
     }
 
     /// Checks the claims of a step that has ended.
     #[inline(never)]
-    pub(super) fn judge_claims(
+    pub(super) fn check_claims(
         &mut self,
         node: NodeId,
-        now: &Observation,
+        state: &Observation,
         replica: &(impl Observe + ?Sized),
     ) {
         let Self { extensions, quorums, findings, .. } = self;
-        let lineage = |log| Lineage { all: &extensions.configurations, log, initial: quorums.founders };
+        let history =
+            |log| ConfigHistory { configurations: &extensions.configurations, log, initial: quorums.initial };
         for (at, claim) in extensions.claims.extract_if(.., |(at, _)| at.node == node) {
             match claim {
                 Claim::Change(members, durable) => {
                     // A system that stores configurations in its own format shows only the one that it uses.
                     let is_opaque = extensions.configurations.is_empty()
-                        && replica.membership().is_none_or(|used| used != quorums.founders);
-                    if quorums.change && !is_opaque {
-                        let committed = lineage(self.commits.log());
-                        extensions.changes.acknowledged(
+                        && replica.membership().is_none_or(|used| used != quorums.initial);
+                    if quorums.is_dynamic && !is_opaque {
+                        let committed = history(self.commits.log());
+                        extensions.changes.on_acknowledge(
                             at,
                             (members, durable),
                             &committed,
@@ -147,22 +148,22 @@ impl Checks {
                         );
                     }
                 }
-                Claim::Transfer(to, claim) => extensions.transfers.ended(at, to, claim, now, findings),
+                Claim::Transfer(to, claim) => extensions.transfers.on_end(at, to, claim, state, findings),
                 Claim::Read { command, has_lease } => {
                     if let Some(read) =
                         self.history.get(command).filter(|_| !has_lease || replica.has_strict_lease())
                     {
-                        extensions.reads.served(at, &read, quorums, has_lease, findings);
+                        extensions.reads.check_leader_read(at, &read, quorums, has_lease, findings);
                     }
                 }
                 Claim::FollowerRead(command) => {
                     if let Some(read) = self.history.get(command) {
-                        extensions.reads.served_by_follower(at, &read, quorums, findings);
+                        extensions.reads.check_follower_read(at, &read, quorums, findings);
                     }
                 }
-                Claim::Snapshot(placed) => {
-                    if quorums.change {
-                        lineage(self.commits.log()).wrote_snapshot(at, placed, findings);
+                Claim::Snapshot(config) => {
+                    if quorums.is_dynamic {
+                        history(self.commits.log()).check_snapshot(at, config, findings);
                     }
                 }
             }

@@ -1,7 +1,7 @@
-//! The checkers of what production systems add to the paper's algorithm. What one of them sees, another one needs: a
-//! pre-vote is right or wrong depending on whom the voter hears, and a node that is told to take over may ask for votes.
+//! The checkers for PreVote, CheckQuorum and leadership transfer. They share data: whether a pre-vote is
+//! allowed depends on the voter's leader contact, and a transfer target may request votes despite it.
 
-use crate::checkers::membership::configuration_use::Lineage;
+use crate::checkers::membership::configuration_use::ConfigHistory;
 use crate::checkers::pre_vote::pre_vote_by_the_rule::PreVoteByTheRule;
 use crate::checkers::pre_vote::pre_vote_changes_nothing::PreVoteChangesNothing;
 use crate::checkers::stays_with_leader::StaysWithLeader;
@@ -10,23 +10,23 @@ use crate::checks::Checks;
 use crate::finding::Findings;
 use crate::observe::{MessageInfo, Observation, Observe, Role};
 use crate::state::logs::Log;
-use crate::state::observations::Seen;
+use crate::state::observations::ObservedStep;
 use crate::types::{At, Entry, NodeId, Term};
 
-/// The checkers, and the steps that concern them.
+/// The feature checkers, and the nodes whose unfinished steps they must check.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Features {
+pub(super) struct FeatureCheckers {
     /// The nodes whose unfinished step has a pre-vote, a transfer or a claim to check, as a set.
-    busy: u64,
+    pending_nodes: u64,
     pub(super) pre_vote: PreVoteChangesNothing,
     pre_vote_by_the_rule: PreVoteByTheRule,
     pub(super) stays_with_leader: StaysWithLeader,
     transfer_by_the_rule: TransferByTheRule,
 }
 
-impl Features {
+impl FeatureCheckers {
     pub(super) fn reset(&mut self, nodes: usize) {
-        self.busy = 0;
+        self.pending_nodes = 0;
         self.pre_vote.reset();
         self.pre_vote_by_the_rule.reset(nodes);
         self.stays_with_leader.reset(nodes);
@@ -35,109 +35,117 @@ impl Features {
 
     /// Returns true if the unfinished step of the node has a pre-vote, a transfer or a claim to check.
     #[inline]
-    pub(super) fn concern(&self, node: NodeId) -> bool {
-        self.busy & node.bit() != 0
+    pub(super) fn has_pending(&self, node: NodeId) -> bool {
+        self.pending_nodes & node.bit() != 0
     }
 
     /// The unfinished step of the node must be checked when it ends.
-    pub(super) fn mark_busy(&mut self, node: NodeId) {
-        self.busy |= node.bit();
+    pub(super) fn mark_pending(&mut self, node: NodeId) {
+        self.pending_nodes |= node.bit();
     }
 
-    /// A node sends a message that the paper does not have.
+    /// Records a sent extension message.
     #[inline(never)]
-    pub(super) fn sent(&mut self, at: At, to: NodeId, brief: &MessageInfo) {
-        let is_pre_vote = self.pre_vote_by_the_rule.sent(at, to, brief);
-        let is_order = self.transfer_by_the_rule.sent(at, to, brief.kind);
+    pub(super) fn on_send(&mut self, at: At, to: NodeId, info: &MessageInfo) {
+        let is_pre_vote = self.pre_vote_by_the_rule.on_send(at, to, info);
+        let is_timeout_now = self.transfer_by_the_rule.on_send(at, to, info.kind);
         if is_pre_vote {
-            self.stays_with_leader.begin();
+            self.stays_with_leader.enable();
         }
-        if is_order {
-            self.stays_with_leader.tells(to, brief.term);
+        if is_timeout_now {
+            self.stays_with_leader.record_timeout_now(to, info.term);
         }
-        if is_pre_vote || is_order {
-            self.busy |= at.node.bit();
+        if is_pre_vote || is_timeout_now {
+            self.pending_nodes |= at.node.bit();
         }
     }
 
-    /// A node is about to handle a message that the paper does not have.
+    /// Records an extension message that a node is about to handle.
     #[inline(never)]
-    pub(super) fn received(
+    pub(super) fn on_receive(
         &mut self,
         at: At,
         from: NodeId,
-        brief: &MessageInfo,
+        info: &MessageInfo,
         before: &Observation,
         log: &Log,
     ) {
-        let is_asked = self.pre_vote.received(at, from, brief.kind, before, log);
-        if is_asked || self.transfer_by_the_rule.received(at, from, brief, before.term) {
-            self.busy |= at.node.bit();
+        let is_pre_vote = self.pre_vote.on_receive(at, from, info.kind, before, log);
+        if is_pre_vote || self.transfer_by_the_rule.on_receive(at, from, info, before.term) {
+            self.pending_nodes |= at.node.bit();
         }
     }
 
-    /// A step that concerns them is over.
+    /// Runs the feature checkers at the end of a step that was marked for them.
     #[inline(never)]
-    pub(super) fn stepped(
+    pub(super) fn on_step(
         &mut self,
         at: At,
-        now: &Observation,
+        state: &Observation,
         replica: &(impl Observe + ?Sized),
         log: &Log,
         findings: &mut Findings,
     ) {
-        self.busy &= !at.node.bit();
-        let asked_by = self.pre_vote.stepped(at, now, log, findings);
-        self.pre_vote_by_the_rule.stepped(at, now, asked_by, replica, &self.stays_with_leader, findings);
-        if self.transfer_by_the_rule.stepped(at, now, replica, findings) {
-            // Others cannot know that the order was an old one.
-            self.stays_with_leader.tells(at.node, now.term - 1);
+        self.pending_nodes &= !at.node.bit();
+        let requester = self.pre_vote.on_step(at, state, log, findings);
+        self.pre_vote_by_the_rule.on_step(at, state, requester, replica, &self.stays_with_leader, findings);
+        if self.transfer_by_the_rule.on_step(at, state, replica, findings) {
+            // Voters cannot know that the TimeoutNow was stale, so their votes are not violations.
+            self.stays_with_leader.record_timeout_now(at.node, state.term - 1);
         }
     }
 
-    /// The node crashed, so its unfinished step has no end.
-    pub(super) fn crashed(&mut self, at: At) {
-        self.busy &= !at.node.bit();
-        self.pre_vote.crashed(at.node);
-        self.pre_vote_by_the_rule.crashed(at);
-        self.stays_with_leader.crashed(at.node);
-        self.transfer_by_the_rule.crashed(at.node);
+    /// Discards the crashed node's unfinished step.
+    pub(super) fn on_crash(&mut self, at: At) {
+        self.pending_nodes &= !at.node.bit();
+        self.pre_vote.on_crash(at.node);
+        self.pre_vote_by_the_rule.on_crash(at);
+        self.stays_with_leader.on_crash(at.node);
+        self.transfer_by_the_rule.on_crash(at.node);
     }
 }
 
 impl Checks {
-    /// The node's role or term has changed.
+    /// Updates the election-related checkers after a node's role or term has changed.
     #[inline(never)]
-    pub(super) fn follow_election(&mut self, seen: &Seen) {
+    pub(super) fn on_role_or_term_change(&mut self, step: &ObservedStep) {
         let Self { extensions, quorums, findings, .. } = self;
-        let at = seen.at;
-        if seen.elected() {
-            extensions.reads.elected(at);
-            extensions.transfers.leads(at.node, seen.now.term);
+        let at = step.at;
+        if step.became_leader() {
+            extensions.reads.on_elected(at);
+            extensions.transfers.record_leader(at.node, step.after.term);
         }
         // The first observation after a start shows a recovered term, not a new one.
-        if seen.now.term <= seen.before.term || self.nodes.up & at.node.bit() == 0 {
+        if step.after.term <= step.before.term || self.nodes.up & at.node.bit() == 0 {
             return;
         }
-        let leader = self.features.stays_with_leader.follows(at, seen.before.term, seen.before.role);
-        extensions.pre_votes.entered_term(seen, findings.triage.handled(at), leader, quorums, findings);
-        if quorums.change && seen.now.role == Role::Candidate {
+        let leader =
+            self.features.stays_with_leader.acknowledged_leader(at, step.before.term, step.before.role);
+        extensions.pre_votes.on_term_change(
+            step,
+            findings.triage.handled_message(at),
+            leader,
+            quorums,
+            findings,
+        );
+        if quorums.is_dynamic && step.after.role == Role::Candidate {
             let log = &self.logs[at.node.slot()].memory;
-            let lineage = Lineage { all: &extensions.configurations, log, initial: quorums.founders };
-            lineage.started_election(seen, quorums.of(at.node), findings);
+            let history =
+                ConfigHistory { configurations: &extensions.configurations, log, initial: quorums.initial };
+            history.check_candidate(step, quorums.config_of(at.node), findings);
         }
     }
 
-    /// The node's disk now holds `term` without a vote, and `appended` from the same write.
+    /// Checks for an erased vote when a node persists `term` without one, together with `appended`.
     #[cold]
     pub(super) fn persisted_no_vote(&mut self, at: At, term: Term, appended: &[Entry]) {
         let Some(candidate) = self.persist_before_send.durable_vote(at.node, term) else { return };
         let last_index = self.logs[at.node.slot()].memory.last_index();
-        let last = || (last_index > 0).then(|| self.entry_in_memory(at.node, last_index)).flatten();
+        let last_entry = || (last_index > 0).then(|| self.entry_in_memory(at.node, last_index)).flatten();
         // With an entry of the term, the up-to-date check rejects all of the term's other candidates.
-        if appended.last().copied().or_else(last).is_none_or(|entry| entry.term < term) {
+        if appended.last().copied().or_else(last_entry).is_none_or(|entry| entry.term < term) {
             let leader = self.election_safety.leader_of(term);
-            self.one_vote_a_term.withdrew(at, term, candidate, leader, &mut self.findings);
+            self.one_vote_a_term.on_vote_erased(at, term, candidate, leader, &mut self.findings);
         }
     }
 }

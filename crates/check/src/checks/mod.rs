@@ -1,10 +1,8 @@
-//! All checks of a run: takes each event, updates the shared data, and calls the checkers that the event concerns.
+//! The entry point of all checks: takes each event, updates the shared data, and calls the checkers.
 //!
-//! The world calls the methods in program order: first what a step sends, stores and applies, then the end of the step.
-//! Steps of different nodes may overlap, because a sync blocks one process and not the others. So the data of an
-//! unfinished step is kept per node.
-//!
-//! The *life* of a node lasts from a start of its process to the next crash.
+//! The simulator calls the methods in program order: first what a step sends, persists and applies, then
+//! the end of the step. Steps of different nodes may overlap, because a sync blocks only one process. So
+//! the data of an unfinished step is kept per node.
 
 mod audit;
 mod claims;
@@ -14,9 +12,9 @@ mod membership;
 mod pre_vote;
 mod reads;
 mod results;
+mod simulator;
 mod snapshots;
 mod transfer;
-mod world;
 
 pub use crate::checkers::transfer::completed_transfers::TransferClaim;
 pub use crate::types::State;
@@ -29,28 +27,28 @@ use crate::checkers::election_safety::ElectionSafety;
 use crate::checkers::exactly_once;
 use crate::checkers::leader_append_only;
 use crate::checkers::leader_completeness::LeaderCompleteness;
-use crate::checkers::linearizability::{Linearizability, nobody_asked};
+use crate::checkers::linearizability::{Linearizability, report_unrequested};
 use crate::checkers::log_matching::LogMatching;
 use crate::checkers::membership::member_changes::MemberChanges;
 use crate::checkers::monotonicity::Monotonicity;
 use crate::checkers::one_vote_a_term::OneVoteATerm;
 use crate::checkers::persist_before_send::PersistBeforeSend;
 use crate::checkers::reads::fresh_reads::FreshReads;
-use crate::checkers::state_machine_safety::{Applied, StateMachineSafety};
+use crate::checkers::state_machine_safety::{Application, StateMachineSafety};
 use crate::checkers::terms_go_up::TermsGoUp;
 use crate::checks::claims::Extensions;
 use crate::checks::effects::CommitEffects;
-use crate::checks::elections::Features;
+use crate::checks::elections::FeatureCheckers;
 use crate::coverage::Coverage;
 use crate::finding::Findings;
 use crate::finding::statement::Statement;
-use crate::history::{Effect, History, Told};
+use crate::history::{Effect, History, ResponseKind};
 use crate::internal::exercised::Check;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::operation::{Operation, Value};
-use crate::state::commits::{Commit, Commits, News};
-use crate::state::logs::{Change, Claim, Log};
-use crate::state::observations::{Last, Nodes, Seen};
+use crate::state::commits::{Commit, CommitStatus, Commits};
+use crate::state::logs::{Log, LogChange, ReportedChange};
+use crate::state::observations::{LastObservation, Nodes, ObservedStep};
 use crate::state::quorums::Quorums;
 use crate::types::{At, Command, Entry, Index, NodeId, Term};
 use std::ops::RangeInclusive;
@@ -75,7 +73,7 @@ pub struct Checks {
     terms_go_up: TermsGoUp,
     persist_before_send: PersistBeforeSend,
     monotonicity: Monotonicity,
-    features: Features,
+    features: FeatureCheckers,
     extensions: Extensions,
     quorums: Quorums,
     member_changes: MemberChanges,
@@ -87,9 +85,9 @@ pub struct Checks {
 /// The first application of an index in a run, and its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FirstApplied {
-    /// The command; `None` if the entry has none.
+    /// The command; `NotLinearizable` if the entry has none.
     pub command: Option<Command>,
-    /// The answer of the state machine.
+    /// The state machine's result.
     pub result: Value,
     /// The hash of the state after this entry.
     pub state_hash: u64,
@@ -137,83 +135,85 @@ impl Checks {
         self.findings.clear(nodes);
     }
 
-    /// A node has started, for the first time or again, and the first step of its life is over.
+    /// Checks a node at the end of its first step after a start or restart.
     pub fn started(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
-        let now = replica.look();
-        let again = self.nodes.started & at.node.bit() != 0;
+        let state = replica.look();
+        let is_restart = self.nodes.started & at.node.bit() != 0;
         self.nodes.forget(at.node);
         let log = &mut self.logs[at.node.slot()];
         log.recover(replica.snapshot());
-        self.follow_snapshot(at, replica);
+        self.track_snapshot(at, replica);
         let log = &self.logs[at.node.slot()];
-        let claim = log.claim(&now);
-        let change = self.follow_log(at, &now, claim, replica);
-        audit::recovered(at, &self.logs[at.node.slot()], now.changed_from, &mut self.findings);
-        let seen = self.seen(at, now, change);
-        self.terms_go_up.started(&seen, &mut self.findings);
+        let reported = log.reported_change(&state);
+        let change = self.track_log(at, &state, reported, replica);
+        audit::check_recovered_log(at, &self.logs[at.node.slot()], state.changed_from, &mut self.findings);
+        let step = self.observe_step(at, state, change);
+        self.terms_go_up.on_start(&step, &mut self.findings);
         self.features.stays_with_leader.set_strict_lease(at.node, replica.has_strict_lease());
-        if again {
-            self.coverage.restarted(now.last_index, self.commits.last_index());
+        if is_restart {
+            self.coverage.on_restart(state.last_index, self.commits.last_index());
         }
-        self.judge_look(&seen, replica);
-        self.end_of_step(at, &now, replica);
+        self.check_observation(&step, replica);
+        self.end_of_step(at, &state, replica);
     }
 
     /// A node sends a message. Called before the network decides what happens to the message.
     #[inline]
-    pub fn sent(&mut self, at: At, to: NodeId, brief: &MessageInfo) {
+    pub fn sent(&mut self, at: At, to: NodeId, info: &MessageInfo) {
         let (findings, log) = (&mut self.findings, &self.logs[at.node.slot()]);
-        if self.persist_before_send.sent(at, to, brief, log, findings) {
-            self.terms_go_up.sent(at, brief.term);
+        if self.persist_before_send.on_send(at, to, info, log, findings) {
+            // This term is promised but not durable, so a restart must not lose it either.
+            self.terms_go_up.on_send(at, info.term);
         }
-        self.monotonicity.touch(at.node, to);
-        match brief.kind {
+        self.monotonicity.mark_peer(at.node, to);
+        match info.kind {
             Kind::AppendEntries => {
-                self.coverage.entries_sent(brief, log.memory.last_index());
+                self.coverage.on_send_entries(info, log.memory.last_index());
                 // The node acts as leader now, even if it syncs its vote before the step ends.
-                if self.persist_before_send.has_unsynced_vote(at.node, brief.term) {
-                    self.judge_own_vote(at, brief.term);
+                if self.persist_before_send.has_unsynced_vote(at.node, info.term) {
+                    self.check_own_vote(at, info.term);
                 }
             }
-            Kind::RequestVote | Kind::RequestVoteReply => self.sent_in_election(at, to, brief),
+            Kind::RequestVote | Kind::RequestVoteReply => self.on_send_vote_message(at, to, info),
             Kind::Named(_) => {
-                self.features.sent(at, to, brief);
-                self.extensions.sent_named(at, to, brief.kind);
+                self.features.on_send(at, to, info);
+                self.extensions.on_send_named(at, to, info.kind);
             }
-            Kind::AppendEntriesReply => self.features.stays_with_leader.replied(at.node, to),
+            Kind::AppendEntriesReply => self.features.stays_with_leader.on_reply(at.node, to),
             Kind::InstallSnapshot | Kind::Other => {}
         }
     }
 
     #[inline(never)]
-    fn sent_in_election(&mut self, at: At, to: NodeId, brief: &MessageInfo) {
-        self.elected_by_a_quorum.sent(at, to, brief);
-        if brief.kind == Kind::RequestVoteReply && brief.granted == Some(true) {
+    fn on_send_vote_message(&mut self, at: At, to: NodeId, info: &MessageInfo) {
+        self.elected_by_a_quorum.on_send(at, to, info);
+        if info.kind == Kind::RequestVoteReply && info.granted == Some(true) {
             self.findings.exercise(Check::Votes);
-            self.features.stays_with_leader.votes(at, to, &mut self.findings);
-            self.end_backing(at, to, brief.term);
+            self.features.stays_with_leader.on_vote(at, to, &mut self.findings);
+            self.revoke_lease_promises(at, to, info.term);
         }
         let votes = &self.one_vote_a_term;
-        self.coverage.sent_in_election(at, to, brief, || votes.voted(at.node, brief.term));
-        if brief.kind == Kind::RequestVote && self.has_no_own_vote(at.node, brief.term) {
+        self.coverage.on_send_vote_message(at, to, info, || votes.has_voted(at.node, info.term));
+        // A candidate that is not a voter casts no vote by requesting votes.
+        if info.kind == Kind::RequestVote && self.has_no_own_vote(at.node, info.term) {
             return;
         }
-        let leader = || self.election_safety.leader_of(brief.term);
-        self.one_vote_a_term.sent(at, to, brief, leader, &mut self.findings);
+        let leader = || self.election_safety.leader_of(info.term);
+        self.one_vote_a_term.on_send(at, to, info, leader, &mut self.findings);
     }
 
-    /// The node leads `term`. If it needed its own vote for that, the vote must be durable.
+    /// Checks that the leader of `term` has persisted its own vote, if it needed that vote to win.
     #[cold]
-    fn judge_own_vote(&mut self, at: At, term: Term) {
+    fn check_own_vote(&mut self, at: At, term: Term) {
         if self.elected_by_a_quorum.needs_own_vote(at, term, &self.quorums) {
-            self.persist_before_send.counted_own_vote(at, term, &mut self.findings);
+            self.persist_before_send.check_own_vote(at, term, &mut self.findings);
         }
     }
 
     /// Returns true if a candidate is not a voter in its own configuration, and has not persisted a vote for
     /// itself.
     fn has_no_own_vote(&self, node: NodeId, term: Term) -> bool {
-        let members = self.quorums.of(node);
+        let members = self.quorums.config_of(node);
         // Without voters, the node's configuration is unknown.
         members.voters != 0
             && (members.voters | members.outgoing) & node.bit() == 0
@@ -222,19 +222,19 @@ impl Checks {
 
     /// A node is about to handle a message. Called at the start of the step.
     #[inline]
-    pub fn received(&mut self, at: At, from: NodeId, brief: &MessageInfo) {
-        let term = self.nodes.last[at.node.slot()].look.term;
-        self.coverage.received(brief, term);
-        self.findings.triage.received(at, brief.kind);
-        self.features.stays_with_leader.received(at, from, brief, term);
-        self.monotonicity.touch(at.node, from);
-        if brief.term > term {
-            self.extensions.pre_votes.received_higher_term(at.node, brief);
+    pub fn received(&mut self, at: At, from: NodeId, info: &MessageInfo) {
+        let term = self.nodes.last[at.node.slot()].state.term;
+        self.coverage.on_receive(info, term);
+        self.findings.triage.on_receive(at, info.kind);
+        self.features.stays_with_leader.on_receive(at, from, info, term);
+        self.monotonicity.mark_peer(at.node, from);
+        if info.term > term {
+            self.extensions.pre_votes.received_higher_term(at.node, info);
         }
-        if let Kind::Named(_) = brief.kind {
-            let before = &self.nodes.last[at.node.slot()].look;
-            self.features.received(at, from, brief, before, &self.logs[at.node.slot()]);
-            self.extensions.received_named(at, from, brief, term);
+        if let Kind::Named(_) = info.kind {
+            let before = &self.nodes.last[at.node.slot()].state;
+            self.features.on_receive(at, from, info, before, &self.logs[at.node.slot()]);
+            self.extensions.on_receive_named(at, from, info, term);
         }
     }
 
@@ -250,22 +250,22 @@ impl Checks {
             if vote.is_none() && self.nodes.up & at.node.bit() != 0 {
                 self.persisted_no_vote(at, term, suffix.map_or(&[], |(_, entries)| entries));
             }
-            self.terms_go_up.durable(at, term);
-            self.persist_before_send.durable(at, term, vote);
+            self.terms_go_up.on_durable(at, term);
+            self.persist_before_send.on_durable(at, term, vote);
         }
         let Some((from, entries)) = suffix else { return };
-        if self.logs[at.node.slot()].became_durable(from, entries) {
-            self.disk_replaced(at, from);
+        if self.logs[at.node.slot()].write_durable(from, entries) {
+            self.on_disk_overwrite(at, from);
         }
-        if self.quorums.change {
-            self.learn_durable_configurations(at.node, from, entries);
+        if self.quorums.is_dynamic {
+            self.record_durable_configs(at.node, from, entries);
         }
     }
 
-    /// A disk has replaced durable entries from index `from` on.
-    fn disk_replaced(&mut self, at: At, from: Index) {
+    /// Rechecks commit durability after a disk has overwritten durable entries from index `from` on.
+    fn on_disk_overwrite(&mut self, at: At, from: Index) {
         let Self { commit_durability, logs, commits, quorums, findings, .. } = self;
-        commit_durability.replaced(at, from, logs, commits, quorums, findings);
+        commit_durability.on_disk_overwrite(at, from, logs, commits, quorums, findings);
     }
 
     /// A client sends a new request. The node in `at` has no meaning. Do not call this for a retry, which repeats the
@@ -276,13 +276,13 @@ impl Checks {
     /// If the command is not the next one of its session: serial numbers rise by one from 1.
     #[inline]
     pub fn invoked(&mut self, at: At, command: Command, operation: Operation) {
-        self.history.invoked(at, command, operation);
-        self.fresh_reads.invoked(command, operation, &self.nodes);
+        self.history.record_invocation(at, command, operation);
+        self.fresh_reads.on_invoke(command, operation, &self.nodes);
     }
 
-    /// The replica applied the entry at `index`. `result` is the answer of the state machine to the command, 0 without
-    /// a command. `state_hash` is the hash of the state after the entry. A command that was applied before must leave
-    /// the state as it is and get the same answer.
+    /// The replica applied the entry at `index`. `result` is the state machine's result, or 0 without a
+    /// command. `state_hash` is the hash of the state after the entry. A command that was applied before
+    /// must leave the state unchanged and return the same result.
     #[inline(always)]
     pub fn applied(
         &mut self,
@@ -292,225 +292,258 @@ impl Checks {
         result: Value,
         state_hash: u64,
     ) {
-        let now = Applied { command, result, state_hash, at };
-        let first = self.state_machine_safety.applied(index, now, &mut self.findings);
-        if let Some(command) = command.filter(|_| first) {
-            self.took_effect(index, command, &now);
+        let application = Application { command, result, state_hash, at };
+        let is_first = self.state_machine_safety.on_apply(index, application, &mut self.findings);
+        if let Some(command) = command.filter(|_| is_first) {
+            self.on_first_command_apply(index, command, &application);
         }
     }
 
     /// The replica applied the entries at these indexes, which another node had applied before, with the same results
     /// and states.
     pub fn applied_again(&mut self, at: At, indexes: RangeInclusive<Index>) {
-        self.state_machine_safety.applied_again(at, indexes, &mut self.findings);
+        self.state_machine_safety.on_reapply(at, indexes, &mut self.findings);
     }
 
-    /// The client has received an answer from the node in `at`. For a read that did not go through the log, `read_at`
-    /// is the index whose state was read. Only the first answer to a command is judged: a client ignores later ones.
+    /// The client has received a response from the node in `at`. For a read that bypassed the log,
+    /// `read_at` is the index whose state was read. Only the first response to a command is checked,
+    /// because a client ignores later ones.
     #[inline]
     pub fn answered(&mut self, at: At, command: Command, result: Value, read_at: Option<Index>) {
-        let recorded = match self.history.answered(at, command, result, read_at) {
-            Told::First(recorded) => recorded,
-            Told::Again => return,
-            Told::Unasked => {
-                let did = Statement::AnsweredUnasked { command };
-                return nobody_asked(at, command, did, &mut self.findings);
+        let record = match self.history.record_response(at, command, result, read_at) {
+            ResponseKind::First(record) => record,
+            ResponseKind::Duplicate => return,
+            ResponseKind::Unrequested => {
+                let action = Statement::AnsweredUnasked { command };
+                return report_unrequested(at, command, action, &mut self.findings);
             }
         };
         let last = self.state_machine_safety.last_index();
-        self.linearizability.answered(&recorded, last, &self.history, &mut self.findings);
-        self.fresh_reads.answered(&recorded, &mut self.findings);
-        self.judge_unapplied_reply(command);
-        if let Some(index) = recorded.completed().filter(|&index| index <= last) {
-            self.history.complete(index);
-            self.acknowledged.answered(at, command, index);
+        self.linearizability.on_response(&record, last, &self.history, &mut self.findings);
+        self.fresh_reads.on_response(&record, &mut self.findings);
+        self.check_unapplied_reply(command);
+        // A response for an index that no node has applied was reported above, and confirms nothing.
+        if let Some(index) = record.completed_index().filter(|&index| index <= last) {
+            self.history.mark_completed(index);
+            self.acknowledged.on_response(at, command, index);
         }
     }
 
-    /// The step is over: all its effects are done. For the first step of a life, call [`Checks::started`] instead.
+    /// Checks a node at the end of a step. For the first step after a start, call [`Checks::started`].
     #[inline(always)]
     pub fn stepped(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
-        let now = replica.look();
-        if now.is_news(&self.nodes.last[at.node.slot()].look) {
-            self.changed(at, &now, replica);
+        let state = replica.look();
+        if state.has_changed(&self.nodes.last[at.node.slot()].state) {
+            self.on_state_change(at, &state, replica);
         }
-        self.end_of_step(at, &now, replica);
+        self.end_of_step(at, &state, replica);
     }
 
     /// The node crashed, in the middle of a step or between two steps: its memory is gone.
     pub fn crashed(&mut self, at: At) {
-        self.coverage.crashed(&self.nodes.last[at.node.slot()].look);
+        self.coverage.on_crash(&self.nodes.last[at.node.slot()].state);
         self.nodes.forget(at.node);
-        self.state_machine_safety.crashed(at);
-        if let Some(first) = self.persist_before_send.crashed(at.node) {
-            self.one_vote_a_term.lost_own_votes(at.node, first);
+        self.state_machine_safety.on_crash(at);
+        if let Some(first) = self.persist_before_send.on_crash(at.node) {
+            self.one_vote_a_term.forget_own_votes(at.node, first);
         }
-        self.monotonicity.crashed(at.node);
-        self.features.crashed(at);
-        self.extensions.crashed(at.node);
-        self.look_at_acknowledged(at);
+        self.monotonicity.on_crash(at.node);
+        self.features.on_crash(at);
+        self.extensions.on_crash(at.node);
+        self.check_acknowledged(at);
     }
 
-    /// The node's disk was emptied: its log, term and vote are gone. The checks still remember how it voted.
+    /// The node's disk was wiped: its log, term and vote are lost. The checks still remember its votes.
     pub fn wiped(&mut self, at: At) {
         self.durable(at, Some((0, None)), Some((1, &[])));
-        self.monotonicity.wiped(at.node, self.terms_go_up.wiped(at.node));
-        self.look_at_acknowledged(at);
+        self.monotonicity.on_wipe(at.node, self.terms_go_up.on_wipe(at.node));
+        self.check_acknowledged(at);
     }
 
-    /// A node that was just wiped had left the cluster. It is a new node, which no earlier vote binds.
+    /// Treats a wiped node that had left the cluster as a new node, which is not bound by earlier votes.
     pub fn replaced(&mut self, node: NodeId) {
-        self.one_vote_a_term.replaced(node);
+        self.one_vote_a_term.forget_node(node);
     }
 
     /// Reads the logs of all live replicas and compares them with each other and with the recorded data, entry by
     /// entry.
     pub fn audit<R: Observe + ?Sized>(&mut self, at: At, replicas: &[(NodeId, &R)]) {
-        let up = |&(node, _): &(NodeId, &R)| self.nodes.up & node.bit() != 0;
-        let live: Vec<(NodeId, &R)> = replicas.iter().copied().filter(up).collect();
+        let is_up = |&(node, _): &(NodeId, &R)| self.nodes.up & node.bit() != 0;
+        let live: Vec<(NodeId, &R)> = replicas.iter().copied().filter(is_up).collect();
         live.iter().for_each(|&(node, replica)| self.audit_snapshot(At { node, ..at }, replica));
         let findings = &mut self.findings;
-        let known = |(node, replica): (NodeId, &R)| {
+        let known_last_index = |(node, replica): (NodeId, &R)| {
             replica.look().last_index.min(self.logs[node.slot()].memory.last_index())
         };
-        let common = audit::common(&live, live.iter().copied().map(known).min().unwrap_or(0));
+        let common =
+            audit::common_prefix(&live, live.iter().copied().map(known_last_index).min().unwrap_or(0));
         for (i, &(node, replica)) in live.iter().enumerate() {
             let at = At { node, ..at };
-            audit::log(at, replica, &self.logs[node.slot()], findings);
-            let look = replica.look();
-            // A node that waits for its disk in the step in which it was elected was not seen as leader.
-            let seen = &self.nodes.last[node.slot()].look;
-            if look.role == Role::Leader && (seen.role, seen.term) == (look.role, look.term) {
-                let everybody = u64::MAX >> (u64::BITS as usize - self.logs.len());
-                self.monotonicity.peers(at, look.term, everybody, replica, findings);
+            audit::check_log(at, replica, &self.logs[node.slot()], findings);
+            let state = replica.look();
+            // A node that is still waiting for an fsync in the step of its election has not been
+            // observed as leader.
+            let observed = &self.nodes.last[node.slot()].state;
+            if state.role == Role::Leader && (observed.role, observed.term) == (state.role, state.term) {
+                let all_nodes = u64::MAX >> (u64::BITS as usize - self.logs.len());
+                self.monotonicity.check_peers(at, state.term, all_nodes, replica, findings);
             }
             for &(other, other_replica) in &live[..i] {
-                let last = known((node, replica)).min(known((other, other_replica)));
-                let (one, other) = ((at, replica), (At { node: other, ..at }, other_replica));
-                audit::pair(one, other, (common, last), findings);
+                let last = known_last_index((node, replica)).min(known_last_index((other, other_replica)));
+                let (this, other) = ((at, replica), (At { node: other, ..at }, other_replica));
+                audit::check_log_pair(this, other, (common, last), findings);
             }
         }
         audit::commits(at, &self.commits, &self.logs, &self.quorums, findings);
-        self.look_at_acknowledged(at);
+        self.check_acknowledged(at);
     }
 
     /// A command was applied at an index that no node had applied before. Either it takes effect here, or it is a retry
     /// of a command that took effect at a lower index.
     #[inline(never)]
-    fn took_effect(&mut self, index: Index, command: Command, now: &Applied) {
+    fn on_first_command_apply(&mut self, index: Index, command: Command, application: &Application) {
         let findings = &mut self.findings;
-        let Some(recorded) = self.history.get(command) else {
-            return nobody_asked(now.at, command, Statement::AppliedUnasked { command }, findings);
+        let Some(record) = self.history.get(command) else {
+            return report_unrequested(
+                application.at,
+                command,
+                Statement::AppliedUnasked { command },
+                findings,
+            );
         };
-        let Some(Effect { index: earlier, .. }) = recorded.effect else {
-            let result = self.linearizability.took_effect(index, recorded.operation);
-            return self.history.took_effect(command, Effect { index, result, at: now.at });
+        let Some(Effect { index: earlier, .. }) = record.effect else {
+            let result = self.linearizability.apply(index, record.operation);
+            return self.history.record_effect(command, Effect { index, result, at: application.at });
         };
-        let row = |index| self.state_machine_safety.first(index).expect("lower indexes were applied before");
-        let waits = self.history.is_latest(command);
-        exactly_once::applied_again((earlier, row(earlier)), row(index - 1), (index, now), waits, findings);
+        let application_at =
+            |index| self.state_machine_safety.first(index).expect("lower indexes were applied before");
+        let is_latest = self.history.is_latest(command);
+        exactly_once::check_duplicate(
+            (earlier, application_at(earlier)),
+            application_at(index - 1),
+            (index, application),
+            is_latest,
+            findings,
+        );
     }
 
     /// Checks the acknowledged entries again, because a disk or a node may have lost some.
-    fn look_at_acknowledged(&mut self, at: At) {
-        self.acknowledged.look(at, &self.logs, &self.commits, &self.quorums, &mut self.findings);
-        self.extensions.changes.look(at, &self.logs, &self.commits, &self.quorums, &mut self.findings);
+    fn check_acknowledged(&mut self, at: At) {
+        self.acknowledged.check_durable(at, &self.logs, &self.commits, &self.quorums, &mut self.findings);
+        self.extensions.changes.check_durable(
+            at,
+            &self.logs,
+            &self.commits,
+            &self.quorums,
+            &mut self.findings,
+        );
     }
 
     /// Handles an observation that differs from the one before.
     #[inline(never)]
-    fn changed(&mut self, at: At, now: &Observation, replica: &(impl Observe + ?Sized)) {
-        let anew = self.logs[at.node.slot()].is_covered_anew(replica.snapshot());
-        let replaced = if anew { self.follow_snapshot(at, replica) } else { None };
+    fn on_state_change(&mut self, at: At, state: &Observation, replica: &(impl Observe + ?Sized)) {
+        let snapshot_changed = self.logs[at.node.slot()].update_snapshot(replica.snapshot());
+        let replaced = if snapshot_changed { self.track_snapshot(at, replica) } else { None };
         let log = &self.logs[at.node.slot()];
-        let claim = log.claim(now);
-        if !claim.honest {
-            audit::unreported(at, log.memory.last_index(), now.last_index, &mut self.findings);
+        let reported = log.reported_change(state);
+        if !reported.is_consistent {
+            audit::report_unreported_change(
+                at,
+                log.memory.last_index(),
+                state.last_index,
+                &mut self.findings,
+            );
         }
-        let change = self.follow_log(at, now, claim, replica);
-        let seen = self.seen(at, *now, replaced.or(change));
-        TermsGoUp::stepped(&seen, &mut self.findings);
-        self.judge_look(&seen, replica);
+        let change = self.track_log(at, state, reported, replica);
+        let step = self.observe_step(at, *state, replaced.or(change));
+        TermsGoUp::on_step(&step, &mut self.findings);
+        self.check_observation(&step, replica);
     }
 
-    /// Reads the changed part of the log, unless the change is too large to be believed.
+    /// Reads the changed part of the log, unless the change is implausibly large.
     #[inline]
-    fn follow_log(
+    fn track_log(
         &mut self,
         at: At,
-        now: &Observation,
-        claim: Claim,
+        state: &Observation,
+        reported: ReportedChange,
         replica: &(impl Observe + ?Sized),
-    ) -> Option<Change> {
+    ) -> Option<LogChange> {
         let log = &mut self.logs[at.node.slot()];
-        if !claim.believable {
-            Monotonicity::unbelievable(at, log.memory.last_index(), now.last_index, &mut self.findings);
+        if !reported.is_plausible {
+            Monotonicity::report_implausible_log(
+                at,
+                log.memory.last_index(),
+                state.last_index,
+                &mut self.findings,
+            );
             return None;
         }
         let log_matching = &mut self.log_matching;
-        log.follow(replica, claim.from, now.last_index, |index, entry, id| {
-            log_matching.holds(at, index, entry, id);
+        log.read_changes(replica, reported.from, state.last_index, |index, entry, id| {
+            log_matching.on_entry(at, index, entry, id);
         })
     }
 
-    /// Combines the observation with the one before. The commit index is followed as far as the log reaches.
+    /// Pairs the observation with the previous one, and records a new commit if the log reaches it.
     #[inline]
-    fn seen(&mut self, at: At, now: Observation, change: Option<Change>) -> Seen {
-        let Last { look, at: before_at, committed } = self.nodes.last[at.node.slot()];
+    fn observe_step(&mut self, at: At, state: Observation, change: Option<LogChange>) -> ObservedStep {
+        let LastObservation { state: look, at: before_at, committed } = self.nodes.last[at.node.slot()];
         let memory = &self.logs[at.node.slot()].memory;
-        let index = now.commit_index;
-        let moved = index > committed && index <= now.last_index;
-        let commit = memory.id(index).filter(|_| moved).map(|id| {
-            let news = self.commits.learn(memory, index);
-            if let News::New(_) = news {
-                self.fresh_reads.committed(at, now.term, index);
+        let index = state.commit_index;
+        let advanced = index > committed && index <= state.last_index;
+        let commit = memory.id(index).filter(|_| advanced).map(|id| {
+            let status = self.commits.record(memory, index);
+            if let CommitStatus::New(_) = status {
+                self.fresh_reads.on_commit(at, state.term, index);
             }
-            Commit { after: committed, index, id, news }
+            Commit { previous_index: committed, index, id, status }
         });
-        Seen { at, before: look, before_at, now, change, commit }
+        ObservedStep { at, before: look, before_at, after: state, change, commit }
     }
 
-    /// Runs every checker that judges an observation, outcome properties first.
+    /// Runs every checker on an observed step, safety properties first.
     #[inline]
-    fn judge_look(&mut self, seen: &Seen, replica: &(impl Observe + ?Sized)) {
-        if self.quorums.change {
-            let before = (self.quorums.of(seen.at.node), self.member_changes.is_truncating(seen.at.node));
-            self.follow_members(seen, replica);
-            self.follow_configurations(seen, before, replica);
+    fn check_observation(&mut self, step: &ObservedStep, replica: &(impl Observe + ?Sized)) {
+        if self.quorums.is_dynamic {
+            let before =
+                (self.quorums.config_of(step.at.node), self.member_changes.is_truncating(step.at.node));
+            self.track_membership(step, replica);
+            self.check_configurations(step, before, replica);
         }
         let findings = &mut self.findings;
-        self.election_safety.stepped(seen, findings);
-        leader_append_only::stepped(seen, findings);
-        self.log_matching.stepped(seen.at, findings);
-        self.leader_completeness.stepped(seen, &self.nodes, &self.logs, findings);
-        self.elected_by_a_quorum.stepped(seen, &self.quorums, findings);
-        self.commit_durability.stepped(seen, &self.logs, &mut self.quorums, findings);
-        let held_then = |index| self.effects.holders_in_step(seen.at, index);
-        committed_by_the_rule::stepped(seen, &self.logs, &self.quorums, held_then, replica, findings);
-        if seen.elected() {
-            self.judge_own_vote(seen.at, seen.now.term);
+        self.election_safety.on_step(step, findings);
+        leader_append_only::on_step(step, findings);
+        self.log_matching.on_step(step.at, findings);
+        self.leader_completeness.on_step(step, &self.nodes, &self.logs, findings);
+        self.elected_by_a_quorum.on_step(step, &self.quorums, findings);
+        self.commit_durability.on_step(step, &self.logs, &mut self.quorums, findings);
+        let holders_at_commit = |index| self.effects.holders_in_step(step.at, index);
+        committed_by_the_rule::on_step(step, &self.logs, &self.quorums, holders_at_commit, replica, findings);
+        if step.became_leader() {
+            self.check_own_vote(step.at, step.after.term);
         }
-        self.monotonicity.stepped(seen, replica, &mut self.findings);
-        let others = self.nodes.leaders & !seen.at.node.bit();
-        self.coverage.stepped(seen, others, replica);
-        if (seen.now.role, seen.now.term) != (seen.before.role, seen.before.term) {
-            self.follow_election(seen);
+        self.monotonicity.on_step(step, replica, &mut self.findings);
+        let other_leaders = self.nodes.leaders & !step.at.node.bit();
+        self.coverage.on_step(step, other_leaders, replica);
+        if (step.after.role, step.after.term) != (step.before.role, step.before.term) {
+            self.on_role_or_term_change(step);
         }
-        self.nodes.remember(seen);
+        self.nodes.record(step);
     }
 
     /// Runs the checkers of messages and peers, which are needed even if the observation shows nothing new.
     #[inline(always)]
-    fn end_of_step(&mut self, at: At, now: &Observation, replica: &(impl Observe + ?Sized)) {
-        self.judge_pending_effects(at.node);
+    fn end_of_step(&mut self, at: At, state: &Observation, replica: &(impl Observe + ?Sized)) {
+        self.check_pending_effects(at.node);
         let findings = &mut self.findings;
-        if self.persist_before_send.has_spoken(at.node) {
-            self.persist_before_send.stepped(at, &self.logs[at.node.slot()], replica, findings);
+        if self.persist_before_send.has_pending_acks(at.node) {
+            self.persist_before_send.on_step(at, &self.logs[at.node.slot()], replica, findings);
         }
-        self.monotonicity.progress(at, now, replica, findings);
-        if self.features.concern(at.node) {
-            self.features.stepped(at, now, replica, &self.logs[at.node.slot()], findings);
-            self.judge_claims(at.node, now, replica);
+        self.monotonicity.check_progress(at, state, replica, findings);
+        if self.features.has_pending(at.node) {
+            self.features.on_step(at, state, replica, &self.logs[at.node.slot()], findings);
+            self.check_claims(at.node, state, replica);
         }
     }
 }

@@ -6,24 +6,24 @@ use crate::observe::Role;
 use crate::types::NodeId;
 
 impl Checks {
-    /// Returns true if the unfinished step of the node may handle a request for a pre-vote. Then the world must report
-    /// with [`Checks::changed_in_pre_vote`] what only the world can see.
+    /// Returns true if the node's unfinished step may be handling a pre-vote request. The simulator must
+    /// then report disk writes and timer resets with [`Checks::changed_in_pre_vote`].
     #[must_use]
     #[inline]
     pub fn handles_pre_vote(&self, node: NodeId) -> bool {
-        self.features.concern(node)
+        self.features.has_pending(node)
     }
 
-    /// In a step that handles a request for a pre-vote, the node wrote another term or vote, or started its election
-    /// timer anew.
+    /// Records that the node wrote a different term or vote, or reset its election timer, while handling a
+    /// pre-vote request.
     pub fn changed_in_pre_vote(&mut self, node: NodeId, changed: Changed) {
-        self.features.pre_vote.did(node, changed);
+        self.features.pre_vote.record_change(node, changed);
     }
 
     /// The node starts a non-blocking fsync. A follower that does so may hold messages back until it ends.
     #[inline]
     pub fn syncs_in_background(&mut self, node: NodeId) {
-        if self.nodes.last[node.slot()].look.role == Role::Follower {
+        if self.nodes.last[node.slot()].state.role == Role::Follower {
             self.extensions.pre_votes.defers_messages(node);
         }
     }

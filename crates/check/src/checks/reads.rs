@@ -7,9 +7,9 @@ use crate::types::{At, Command, NodeId, Term};
 impl Checks {
     /// The node is configured to serve reads by ReadIndex, or from a lease. Call this before the run starts.
     pub fn serves_reads(&mut self, node: NodeId, has_lease: bool) {
-        let Extensions { reads, read_index, leases, follows_messages, .. } = &mut self.extensions;
+        let Extensions { reads, read_index, leases, tracks_messages, .. } = &mut self.extensions;
         reads.enable();
-        *follows_messages = true;
+        *tracks_messages = true;
         *(if has_lease { leases } else { read_index }) |= node.bit();
     }
 
@@ -17,18 +17,21 @@ impl Checks {
     pub fn served_read(&mut self, at: At, command: Command, has_leases: bool) {
         let Extensions { read_index, leases, .. } = self.extensions;
         if self.nodes.leaders & (read_index | leases) & at.node.bit() != 0 {
-            self.claim(at, Claim::Read { command, has_lease: has_leases || leases & at.node.bit() != 0 });
+            self.defer_claim(
+                at,
+                Claim::Read { command, has_lease: has_leases || leases & at.node.bit() != 0 },
+            );
         } else if read_index & at.node.bit() != 0 && leases == 0 && !has_leases {
-            self.claim(at, Claim::FollowerRead(command));
+            self.defer_claim(at, Claim::FollowerRead(command));
         }
     }
 
-    /// The node votes for `candidate` in `term`, which ends its part in the leases of earlier leaders.
-    pub(super) fn end_backing(&mut self, at: At, candidate: NodeId, term: Term) {
+    /// Ends the node's support for the leases of earlier leaders, because it votes for `candidate` in `term`.
+    pub(super) fn revoke_lease_promises(&mut self, at: At, candidate: NodeId, term: Term) {
         if self.extensions.reads.is_enabled() {
             for leader in self.nodes.leaders_above(0) {
-                if leader != candidate && self.nodes.last[leader.slot()].look.term < term {
-                    self.extensions.reads.voted_against(at, leader);
+                if leader != candidate && self.nodes.last[leader.slot()].state.term < term {
+                    self.extensions.reads.revoke_promise(at, leader);
                 }
             }
         }

@@ -1,30 +1,30 @@
-//! What the checks have recorded and found so far.
+//! Accessors for the recorded history, violations and coverage.
 
-use crate::checkers::linearizability::call;
-use crate::checkers::state_machine_safety::Applied;
+use crate::checkers::linearizability::to_call;
+use crate::checkers::state_machine_safety::Application;
 use crate::checks::{Checks, FirstApplied};
 use crate::finding::Findings;
 use crate::history::History;
 use crate::internal::exercised::{Check, Exercised};
-use crate::linearize::{Judgement, judge};
+use crate::linearize::{HistoryVerdict, check_history};
 use crate::markers::Markers;
 use crate::operation::Operation;
 use crate::property::Property;
 use crate::types::{Command, Index};
 
 impl Checks {
-    /// The operation of a command; `None` if no client asked for it.
+    /// The operation of a command; `NotLinearizable` if no client sent it.
     #[must_use]
     #[inline]
     pub fn operation(&self, command: Command) -> Option<Operation> {
         self.history.operation(command)
     }
 
-    /// The first application of `index` by any node; `None` if no node has applied it.
+    /// The first application of `index` by any node; `NotLinearizable` if no node has applied it.
     #[must_use]
     #[inline]
     pub fn first_applied(&self, index: Index) -> Option<FirstApplied> {
-        let &Applied { command, result, state_hash, .. } = self.state_machine_safety.first(index)?;
+        let &Application { command, result, state_hash, .. } = self.state_machine_safety.first(index)?;
         Some(FirstApplied { command, result, state_hash })
     }
 
@@ -35,27 +35,27 @@ impl Checks {
         self.state_machine_safety.last_index()
     }
 
-    /// Every operation that a client asked for, with its effect and its answer.
+    /// Every client operation, with its effect and its response.
     #[must_use]
     pub fn history(&self) -> &History {
         &self.history
     }
 
-    /// Searches for a legal order of the history, without the log. `budget` limits the steps of search for each key.
-    /// The positions in the result are positions in [`History::operations`].
+    /// Searches for a linearization of the history, without using the log. `budget` limits the search steps
+    /// per key. The positions in the result refer to [`History::operations`].
     #[must_use]
-    pub fn judge(&self, budget: u64) -> Judgement {
-        let calls: Vec<_> = self.history.operations().map(call).collect();
-        judge(&calls, budget)
+    pub fn check_history(&self, budget: u64) -> HistoryVerdict {
+        let calls: Vec<_> = self.history.operations().map(to_call).collect();
+        check_history(&calls, budget)
     }
 
-    /// The findings so far.
+    /// The violations found so far.
     #[must_use]
     pub fn findings(&self) -> &Findings {
         &self.findings
     }
 
-    /// Returns true if the run gave the checks anything to judge this property by. "Not observed" does not mean "held".
+    /// Returns true if the run exercised this property at all. If not, it has not passed either.
     #[must_use]
     pub fn observed(&self, property: Property) -> bool {
         self.findings.observed(property)
@@ -68,8 +68,8 @@ impl Checks {
         use Check::{Configurations, LeaderStickiness, LocalReads, PreVoteRequests, StepDown};
         let mut exercised = self.findings.exercised;
         // Each of these runs whenever its property is observed.
-        let whole = [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
-        whole
+        let property_wide = [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
+        property_wide
             .into_iter()
             .filter(|check| self.observed(check.property()))
             .for_each(|check| exercised.insert(check));
@@ -82,7 +82,7 @@ impl Checks {
         &self.coverage.markers
     }
 
-    /// The markers, so that the world can count those that only the world can see. [`crate::markers`] lists them.
+    /// The markers, for counting the events that only the simulator sees. [`crate::markers`] lists them.
     pub fn markers_mut(&mut self) -> &mut Markers {
         &mut self.coverage.markers
     }

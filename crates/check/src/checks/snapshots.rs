@@ -1,9 +1,9 @@
 //! Snapshots (§7): they replace the first entries of a log, in memory and on disk.
 //!
-//! The checks keep the ids of whole logs, even for entries that a snapshot replaced. The last index and term of a
-//! snapshot identify the log that it covers (§5.3), and the Log Matching checker knows this log. So a node with the
-//! snapshot counts as a node with that log. If no node ever held such a log, the audit reports the snapshot. State
-//! Machine Safety judges the state in the snapshot.
+//! The checks keep the prefix ids of whole logs, including compacted entries. A snapshot's last index
+//! and term identify the log that it covers (§5.3), which the Log Matching checker knows. So a node with
+//! the snapshot counts as having that log. If no node ever had such a log, the audit reports the
+//! snapshot. State Machine Safety checks the state in the snapshot.
 
 use crate::checkers::snapshots::Chunk;
 use crate::checks::Checks;
@@ -11,16 +11,16 @@ use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::Check;
 use crate::observe::Observe;
 use crate::property::Property;
-use crate::state::logs::Change;
-use crate::state::prefix_ids::Prefixes;
+use crate::state::logs::LogChange;
+use crate::state::prefix_ids::PrefixIds;
 use crate::types::State;
 use crate::types::{At, Entry, Index, NodeId, Term};
 use std::hash::Hasher;
 
 impl Checks {
-    /// The node's disk now holds a snapshot that covers the log up to this index, and the entry at this index had this
-    /// term. `suffix` holds the entries that were written together with the snapshot, if any, and the index from which
-    /// on they replace the log. `tail` holds all entries that the disk then has after the snapshot.
+    /// Records a durable snapshot with this last index and term. `suffix` has the entries written together
+    /// with it, if any, and the index from which they replace the log. `tail` has all durable entries after
+    /// the snapshot.
     #[inline(never)]
     pub fn durable_snapshot(
         &mut self,
@@ -29,29 +29,33 @@ impl Checks {
         suffix: Option<(Index, &[Entry])>,
         tail: &[Entry],
     ) {
-        let Some(log) = self.named(index, term) else {
-            if !self.came_and_went(at.node, index) {
-                return self.made_up(at, index, term);
+        let Some(log) = self.log_with_entry(index, term) else {
+            if !self.is_durable_but_unobserved(at.node, index) {
+                return self.report_unknown_snapshot(at, index, term);
             }
-            self.logs[at.node.slot()].became_durable(index + 1, tail);
+            self.logs[at.node.slot()].write_durable(index + 1, tail);
             return;
         };
         let disk = &self.logs[at.node.slot()];
-        if disk.durable(index) == log.id(index) && disk.becomes(suffix, index + tail.len() as Index) {
+        // The node compacted its own log, so the durable prefix is unchanged.
+        if disk.durable(index) == log.id(index)
+            && disk.ends_at_after_write(suffix, index + tail.len() as Index)
+        {
             return self.durable(at, None, suffix);
         }
-        let from = disk.memory.common(log, index);
+        // The snapshot came from another log, and replaces this disk's log where the two diverge.
+        let from = disk.memory.common_index(log, index);
         let ids = log.between(from, index).to_vec();
         let disk = &mut self.logs[at.node.slot()];
-        disk.disk_becomes(from, &ids);
-        disk.became_durable(index + 1, tail);
-        self.disk_replaced(at, from + 1);
+        disk.replace_disk(from, &ids);
+        disk.write_durable(index + 1, tail);
+        self.on_disk_overwrite(at, from + 1);
     }
 
     /// The node writes a snapshot with this state. `index` is the last index that the snapshot claims to cover.
     pub fn wrote_snapshot(&mut self, at: At, index: Index, state: State) {
         self.findings.exercise(Check::Snapshots);
-        self.state_machine_safety.snapshot(
+        self.state_machine_safety.check_snapshot(
             at,
             Statement::WritesSnapshot { index },
             (index, state),
@@ -62,15 +66,15 @@ impl Checks {
     /// The node replaces the state of its state machine by the state of a snapshot. `index` is the last index that the
     /// snapshot claims to cover.
     pub fn restored(&mut self, at: At, index: Index, state: State) {
-        self.state_machine_safety.restored(at, index, state, &mut self.findings);
-        self.extensions.assemblies[at.node.slot()].restored(at, index, &mut self.findings);
+        self.state_machine_safety.on_restore(at, index, state, &mut self.findings);
+        self.extensions.assemblies[at.node.slot()].on_restore(at, index, &mut self.findings);
     }
 
     /// The node stores chunk `number` of `count` of the snapshot up to `index`. Chunk 1 starts a new file.
     pub fn stored_chunk(&mut self, at: At, index: Index, number: u32, count: u32) {
         self.findings.exercise(Check::SnapshotChunks);
         self.extensions.assemblies[at.node.slot()].store(Chunk { at, index, number, count });
-        self.extensions.follows_messages = true;
+        self.extensions.tracks_messages = true;
     }
 
     /// Hashes the chunks that the node has stored, which are part of its state in an exhaustive search.
@@ -79,7 +83,7 @@ impl Checks {
     }
 
     /// The entry at an index of a node's log in memory, as of the last observation. Entries that a snapshot replaced
-    /// are included. `None` if the log has no such entry or if it was never observed.
+    /// are included. `NotLinearizable` if the log has no such entry or if it was never observed.
     #[must_use]
     pub fn entry_in_memory(&self, node: NodeId, index: Index) -> Option<Entry> {
         self.log_matching.entry(index, self.logs[node.slot()].memory.id(index)?)
@@ -91,34 +95,34 @@ impl Checks {
         self.log_matching.entry(index, self.logs[node.slot()].durable(index)?)
     }
 
-    /// The last index of a node's log as the checks know it. A reported end that is absurdly high is ignored.
+    /// The last index of a node's log as tracked by the checks, which ignore implausibly high values.
     #[must_use]
-    pub fn followed(&self, node: NodeId) -> Index {
+    pub fn tracked_last_index(&self, node: NodeId) -> Index {
         self.logs[node.slot()].memory.last_index()
     }
 
     /// Updates the log in memory after its snapshot changed. Returns how the log changed, if it did.
     #[inline(never)]
-    pub(crate) fn follow_snapshot(&mut self, at: At, replica: &(impl Observe + ?Sized)) -> Option<Change> {
+    pub(crate) fn track_snapshot(&mut self, at: At, replica: &(impl Observe + ?Sized)) -> Option<LogChange> {
         let (index, term) = replica.snapshot();
-        let own = &self.logs[at.node.slot()].memory;
-        let Some(log) = self.named(index, term) else {
-            if !self.came_and_went(at.node, index) {
-                self.made_up(at, index, term);
+        let memory = &self.logs[at.node.slot()].memory;
+        let Some(log) = self.log_with_entry(index, term) else {
+            if !self.is_durable_but_unobserved(at.node, index) {
+                self.report_unknown_snapshot(at, index, term);
                 return None;
             }
-            let last_before = own.last_index();
+            let last_before = memory.last_index();
             self.logs[at.node.slot()].recover((index, term));
             self.observe_compacted(at, index, term);
-            return Some(Change { from: last_before + 1, last_before });
+            return Some(LogChange { from: last_before + 1, last_before });
         };
-        if own.id(index) == log.id(index) {
+        if memory.id(index) == log.id(index) {
             return None;
         }
-        let (from, last_before) = (own.common(log, index), own.last_index());
+        let (from, last_before) = (memory.common_index(log, index), memory.last_index());
         let ids = log.between(from, index).to_vec();
-        self.logs[at.node.slot()].memory_becomes(from, &ids);
-        Some(Change { from: from + 1, last_before })
+        self.logs[at.node.slot()].replace_memory(from, &ids);
+        Some(LogChange { from: from + 1, last_before })
     }
 
     /// Tells Log Matching about the entries up to `last` that a node appended and compacted in one step, so
@@ -127,16 +131,16 @@ impl Checks {
     fn observe_compacted(&mut self, at: At, last: Index, term: Term) {
         let memory = &self.logs[at.node.slot()].memory;
         let ids = (1..=last).rev().map_while(|index| Some((index, memory.id(index)?)));
-        let unseen: Vec<_> =
+        let unobserved: Vec<_> =
             ids.take_while(|&(index, id)| self.log_matching.entry(index, id).is_none()).collect();
-        for (index, id) in unseen.into_iter().rev() {
+        for (index, id) in unobserved.into_iter().rev() {
             let command = self.first_applied(index).and_then(|applied| applied.command);
-            self.log_matching.holds(at, index, Entry { term, command }, id);
+            self.log_matching.on_entry(at, index, Entry { term, command }, id);
         }
     }
 
     /// A log that has an entry of this term at this index: the committed log or the log of a node.
-    fn named(&self, index: Index, term: Term) -> Option<&Prefixes> {
+    fn log_with_entry(&self, index: Index, term: Term) -> Option<&PrefixIds> {
         let id = match index {
             0 => self.commits.log().id(0),
             _ => self.log_matching.id(index, term),
@@ -148,27 +152,30 @@ impl Checks {
     /// Returns true if the node's disk has an entry at this index that was never observed in any log. A node that forms
     /// a quorum alone can write an entry, apply it and take a snapshot in one step. Then the disk tells which log the
     /// snapshot covers.
-    fn came_and_went(&self, node: NodeId, index: Index) -> bool {
+    fn is_durable_but_unobserved(&self, node: NodeId, index: Index) -> bool {
         let on_disk = self.logs[node.slot()].durable(index);
         on_disk.is_some_and(|id| self.log_matching.entry(index, id).is_none())
     }
 
-    /// Reports a live replica whose snapshot names a log that no node ever held, even if the replica did not report the
-    /// snapshot. A snapshot beyond all observed logs is accepted, because the replica may be in the middle of a step.
+    /// Reports a live replica whose snapshot ends at an entry that no log ever had, even if it did not report
+    /// the snapshot. One beyond all observed logs is accepted, because the replica may be in mid-step.
     pub(super) fn audit_snapshot(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         let (index, term) = replica.snapshot();
-        let seen = (1..=self.log_matching.last_index()).contains(&index);
-        if seen && self.log_matching.id(index, term).is_none() && !self.came_and_went(at.node, index) {
-            self.made_up(at, index, term);
+        let is_in_range = (1..=self.log_matching.last_index()).contains(&index);
+        if is_in_range
+            && self.log_matching.id(index, term).is_none()
+            && !self.is_durable_but_unobserved(at.node, index)
+        {
+            self.report_unknown_snapshot(at, index, term);
         }
     }
 
-    /// Reports a snapshot that names a log which no node ever held.
+    /// Reports a snapshot whose last entry was never in any log.
     #[cold]
-    fn made_up(&mut self, at: At, index: Index, term: Term) {
+    fn report_unknown_snapshot(&mut self, at: At, index: Index, term: Term) {
         self.findings.report(Property::Audit, at, || {
-            let says = Statement::HasSnapshot { index, term };
-            vec![Evidence::new(at, says), Evidence::new(at, Statement::NoSuchEntry)]
+            let statement = Statement::HasSnapshot { index, term };
+            vec![Evidence::new(at, statement), Evidence::new(at, Statement::NoSuchEntry)]
         });
     }
 }

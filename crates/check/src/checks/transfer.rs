@@ -6,15 +6,15 @@ use crate::checks::claims::Claim;
 use crate::types::{At, NodeId};
 
 impl Checks {
-    /// The node is asked to transfer leadership.
+    /// Records a request to the node to transfer leadership.
     pub fn transfer_requested(&mut self, at: At, to: NodeId) {
-        self.extensions.transfers.requested(at.node, to, self.nodes.last[at.node.slot()].look.term);
+        self.extensions.transfers.on_request(at.node, to, self.nodes.last[at.node.slot()].state.term);
         self.extensions.pre_votes.mark_target(to);
-        self.extensions.follows_messages = true;
+        self.extensions.tracks_messages = true;
     }
 
     /// The node reports the outcome of a leadership transfer.
     pub fn transfer_ended(&mut self, at: At, to: NodeId, claim: TransferClaim) {
-        self.claim(at, Claim::Transfer(to, claim));
+        self.defer_claim(at, Claim::Transfer(to, claim));
     }
 }

@@ -1,7 +1,7 @@
-//! Findings: a violated property, with the two facts that contradict each other.
+//! Violations: a violated property, with the two facts that contradict each other.
 //!
-//! The facts of a finding are sentences. They are created only when a violation is found. [`Findings::evidence`]
-//! returns the same facts as values.
+//! The facts are text, which is formatted only when a violation is found. [`Findings::evidence`] returns
+//! the same facts as structured values.
 
 mod cause_names;
 mod sentence;
@@ -14,6 +14,9 @@ use crate::finding::triage::Triage;
 use crate::internal::exercised::{Check, Exercised};
 use crate::property::{Class, Property};
 use crate::types::At;
+
+#[doc(hidden)]
+pub use crate::compat::finding::*;
 
 /// A fact that became true at a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,21 +46,21 @@ pub struct Finding {
     pub facts: Vec<Fact>,
 }
 
-/// The first finding of an early property, and the number of findings.
+/// The first violation of a protocol invariant, and how often it was violated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Early {
-    /// The first finding.
+pub struct InvariantViolation {
+    /// The first violation.
     pub finding: Finding,
-    /// The number of findings, including the first.
+    /// The number of violations, including the first.
     pub count: u64,
 }
 
-/// All findings of a run, and the properties that the run gave the checks anything to judge by.
+/// All violations in a run, and the properties that the run exercised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Findings {
-    outcome: Option<Finding>,
-    early: Vec<Early>,
-    /// The facts of each finding as values, if the checker reported values.
+    safety_violation: Option<Finding>,
+    invariant_violations: Vec<InvariantViolation>,
+    /// The structured evidence of each violation, if the checker reported any.
     evidence: Vec<(Property, Vec<Evidence>)>,
     observed: u32,
     pub(crate) exercised: Exercised,
@@ -67,36 +70,36 @@ pub struct Findings {
 }
 
 impl Findings {
-    /// The first violation of an outcome property.
+    /// The first violation of a safety or liveness property.
     #[must_use]
     pub fn outcome(&self) -> Option<&Finding> {
-        self.outcome.as_ref()
+        self.safety_violation.as_ref()
     }
 
-    /// The violated early properties, in the order in which they were found.
+    /// The violated protocol invariants, in the order in which they were found.
     #[must_use]
-    pub fn early(&self) -> &[Early] {
-        &self.early
+    pub fn early(&self) -> &[InvariantViolation] {
+        &self.invariant_violations
     }
 
-    /// The first finding of `property`. Only the outcome property that was violated first has a finding.
+    /// The first violation of `property`. Of the safety properties, only the first violated one is kept.
     #[must_use]
     pub fn of(&self, property: Property) -> Option<&Finding> {
-        let early = self.early.iter().map(|early| &early.finding);
-        self.outcome.iter().chain(early).find(|finding| finding.property == property)
+        let invariant = self.invariant_violations.iter().map(|invariant| &invariant.finding);
+        self.safety_violation.iter().chain(invariant).find(|finding| finding.property == property)
     }
 
-    /// Returns true if there is no finding.
+    /// Returns true if there is no violation.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.outcome.is_none() && self.early.is_empty()
+        self.safety_violation.is_none() && self.invariant_violations.is_empty()
     }
 
-    /// The facts of the first finding of `property` as values, in the order of its sentences. Empty for a finding that
-    /// was added as sentences.
+    /// The structured evidence for the first violation of `property`, in the order of its facts. Empty for a
+    /// violation that was added as text.
     #[must_use]
     pub fn evidence(&self, property: Property) -> &[Evidence] {
-        let found = self.evidence.iter().find(|(of, _)| *of == property);
+        let found = self.evidence.iter().find(|(stored, _)| *stored == property);
         found.map_or(&[], |(_, evidence)| evidence)
     }
 
@@ -106,23 +109,22 @@ impl Findings {
         self.triage.causes()
     }
 
-    /// Adds a finding. An outcome is kept if it is the first one; an early finding is kept if it is the first of its
-    /// property.
+    /// Adds a violation. Only the first safety violation is kept, and the first of each protocol invariant.
     pub fn add(&mut self, finding: Finding) {
         let Finding { property, at, mut facts } = finding;
         facts.sort_by_key(|fact| fact.at.step);
-        if self.counts(property) {
-            self.keep(Finding { property, at, facts });
+        if self.count_violation(property) {
+            self.store(Finding { property, at, facts });
         }
     }
 
-    /// Returns true if the property was judged at all. "Not observed" does not mean "held". A waived property does not
-    /// count as judged.
+    /// Returns true if the property was checked at all. If not, it has not passed either. A waived property
+    /// does not count as checked.
     pub(crate) fn observed(&self, property: Property) -> bool {
         self.observed & !self.waived & property.bit() != 0
     }
 
-    /// Records that the property was judged.
+    /// Records that the property was checked.
     #[inline]
     pub(crate) fn observe(&mut self, property: Property) {
         self.observed |= property.bit();
@@ -139,11 +141,11 @@ impl Findings {
         self.waived = properties.iter().fold(self.waived, |waived, property| waived | property.bit());
     }
 
-    /// Removes all findings and keeps the allocations.
+    /// Removes all violations and keeps the allocations.
     pub(crate) fn clear(&mut self, nodes: usize) {
         self.triage.reset(nodes);
-        self.outcome = None;
-        self.early.clear();
+        self.safety_violation = None;
+        self.invariant_violations.clear();
         self.evidence.clear();
         (self.observed, self.exercised) = (0, Exercised::default());
         self.waived = 0;
@@ -153,38 +155,40 @@ impl Findings {
     #[cold]
     #[inline(never)]
     pub fn report(&mut self, property: Property, at: At, evidence: impl FnOnce() -> Vec<Evidence>) {
-        let is_outcome = property.class() == Class::Outcome;
+        let is_safety = property.class() == Class::Outcome;
         self.observe(property);
-        if self.waived & property.bit() != 0 || is_outcome && self.outcome.is_some() {
+        if self.waived & property.bit() != 0 || is_safety && self.safety_violation.is_some() {
             return;
         }
         let mut evidence = evidence();
         let is_known = self.triage.record(property, at, &evidence);
-        if is_known && !is_outcome || !self.counts(property) {
+        // A known safety violation is still stored, because it ends the run.
+        if is_known && !is_safety || !self.count_violation(property) {
             return;
         }
-        evidence.sort_by_key(|one| one.at.step);
-        self.keep(Finding { property, at, facts: evidence.iter().copied().map(Fact::from).collect() });
+        evidence.sort_by_key(|item| item.at.step);
+        self.store(Finding { property, at, facts: evidence.iter().copied().map(Fact::from).collect() });
         self.evidence.push((property, evidence));
     }
 
-    /// Counts a violation. Returns true if the finding must be kept.
-    fn counts(&mut self, property: Property) -> bool {
+    /// Counts a violation. Returns true if it is the first of its kind and must be stored.
+    fn count_violation(&mut self, property: Property) -> bool {
         if self.waived & property.bit() != 0 {
             return false;
         }
         self.observe(property);
         if property.class() == Class::Outcome {
-            return self.outcome.is_none();
+            return self.safety_violation.is_none();
         }
-        let known = self.early.iter_mut().find(|early| early.finding.property == property);
-        known.map(|early| early.count += 1).is_none()
+        let existing =
+            self.invariant_violations.iter_mut().find(|violation| violation.finding.property == property);
+        existing.map(|violation| violation.count += 1).is_none()
     }
 
-    fn keep(&mut self, finding: Finding) {
+    fn store(&mut self, finding: Finding) {
         match finding.property.class() {
-            Class::Outcome => self.outcome = Some(finding),
-            Class::Early => self.early.push(Early { finding, count: 1 }),
+            Class::Outcome => self.safety_violation = Some(finding),
+            Class::Early => self.invariant_violations.push(InvariantViolation { finding, count: 1 }),
         }
     }
 }
@@ -199,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_outcome_stays_and_early_ones_are_counted() {
+    fn keeps_first_safety_violation_and_counts_invariant_violations() {
         let mut findings = Findings::default();
         for (step, property) in [
             (1, Property::Monotonicity),
@@ -209,7 +213,10 @@ mod tests {
         ] {
             findings.add(Finding { property, at: at(step), facts: vec![Fact::new(at(step), "x")] });
         }
-        assert_eq!(findings.outcome().map(|f| (f.property, f.at.step)), Some((Property::LogMatching, 2)));
+        assert_eq!(
+            findings.outcome().map(|finding| (finding.property, finding.at.step)),
+            Some((Property::LogMatching, 2))
+        );
         assert_eq!(findings.early().len(), 1);
         assert_eq!((findings.early()[0].count, findings.early()[0].finding.at.step), (2, 1));
         assert!(findings.of(Property::ElectionSafety).is_none());
@@ -217,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_violation_of_a_waived_property_is_no_finding() {
+    fn violation_of_waived_property_is_ignored() {
         let mut findings = Findings::default();
         findings.waive(&[Property::CommittedByTheRule, Property::TermsGoUp]);
         let add = |findings: &mut Findings, property| {
@@ -227,7 +234,7 @@ mod tests {
         add(&mut findings, Property::CommittedByTheRule);
         assert!(findings.is_empty());
         add(&mut findings, Property::OneVoteATerm);
-        assert_eq!(findings.early().iter().map(|early| early.count).collect::<Vec<_>>(), [2]);
+        assert_eq!(findings.early().iter().map(|violation| violation.count).collect::<Vec<_>>(), [2]);
         findings.clear(1);
         add(&mut findings, Property::CommittedByTheRule);
         assert_eq!(findings.early().len(), 1, "the next run may be one of another system");

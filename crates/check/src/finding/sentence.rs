@@ -1,9 +1,9 @@
-//! The text of each statement.
+//! Formats each statement as a sentence.
 
 use crate::finding::statement::{Changed, Effect, Evidence, Statement};
-use crate::membership::Members;
+use crate::membership::NodeList;
 use crate::observe::Role;
-use crate::operation::{Operation, Shown};
+use crate::operation::{DisplayValue, Operation};
 use crate::types::{Command, Entry, Nanos};
 use std::fmt;
 
@@ -38,7 +38,7 @@ impl fmt::Display for Evidence {
                 write!(f, "{node} became leader of term {term}, which requires {quorum} of {voters} votes")
             }
             GrantedBy { term, nodes } => {
-                write!(f, "{node} has votes for term {term} only from {}", Members(nodes))
+                write!(f, "{node} has votes for term {term} only from {}", NodeList(nodes))
             }
             LastHeard { term, peer } => write!(f, "{node}, leader of term {term}, last heard from {peer}"),
             LeadsUnheard { term, since, waited, promised } => write!(
@@ -49,7 +49,7 @@ impl fmt::Display for Evidence {
                 if since == 0 {
                     "none of the voters it needs".to_owned()
                 } else {
-                    Members(since).to_string()
+                    NodeList(since).to_string()
                 },
                 Milliseconds(promised)
             ),
@@ -62,7 +62,7 @@ impl fmt::Display for Evidence {
 
             Holds { index, entry: Entry { term, command }, after_others } => {
                 let after = if after_others { ", but its earlier entries differ" } else { "" };
-                write!(f, "{node} has {} at index {index} (term {term}){after}", Named(command))
+                write!(f, "{node} has {} at index {index} (term {term}){after}", CommandName(command))
             }
             Committed { index } => write!(f, "{node} committed index {index}"),
             CommittedDurably { index } => {
@@ -107,12 +107,16 @@ impl fmt::Display for Evidence {
             ),
 
             Applied { index, command, then } => {
-                write!(f, "{node} applied {} at index {index}", Named(command))?;
+                write!(f, "{node} applied {} at index {index}", CommandName(command))?;
                 match then {
                     Effect::Untold => Ok(()),
-                    Effect::Result(result) => write!(f, " with result {}", Shown(result)),
+                    Effect::Result(result) => write!(f, " with result {}", DisplayValue(result)),
                     Effect::ChangedAgain(result) => {
-                        write!(f, " with result {}; the duplicate changed the state again", Shown(result))
+                        write!(
+                            f,
+                            " with result {}; the duplicate changed the state again",
+                            DisplayValue(result)
+                        )
                     }
                     Effect::State(hash) => write!(f, " (state hash {hash:016x})"),
                     Effect::SameState(hash) => write!(f, " without changing its state (hash {hash:016x})"),
@@ -130,21 +134,25 @@ impl fmt::Display for Evidence {
                 write!(f, "{node} acknowledged {command} (index {index}) to the client")
             }
             Answered { command, operation, result, undecided } => {
-                let gave_up = " (linearizability undecided: the search reached its limit)";
-                let note = if undecided { gave_up } else { "" };
+                let undecided_note = " (linearizability undecided: the search reached its limit)";
+                let note = if undecided { undecided_note } else { "" };
                 match (operation, result) {
                     (Operation::Put { .. }, 0) => {
                         write!(f, "{command} ({operation}) was acknowledged by {node}{note}")
                     }
-                    _ => write!(f, "{command} ({operation}) returned {} from {node}{note}", Shown(result)),
+                    _ => write!(
+                        f,
+                        "{command} ({operation}) returned {} from {node}{note}",
+                        DisplayValue(result)
+                    ),
                 }
             }
             Asked { command, operation } => {
                 write!(f, "{command} ({operation}) was invoked and got no response")
             }
             AskedOnly { command, operation } => {
-                let risk = if operation.is_read() { "" } else { "possible lost write: " };
-                write!(f, "{risk}{command} ({operation}) completed before any node applied it")
+                let prefix = if operation.is_read() { "" } else { "possible lost write: " };
+                write!(f, "{prefix}{command} ({operation}) completed before any node applied it")
             }
             NobodyAsked { command } => write!(f, "no client sent {command}"),
             AppliedUnasked { command } => write!(f, "{node} applied {command}"),
@@ -169,20 +177,20 @@ impl fmt::Display for Evidence {
             KeyIs { key, value, index } => write!(
                 f,
                 "wrong value read: k{key} is {} at index {index}, where the read was served",
-                Shown(value)
+                DisplayValue(value)
             ),
             LogAnswers { command, operation, result, index } => {
                 write!(
                     f,
                     "wrong result: {command} ({operation}) must return {} at index {index}",
-                    Shown(result)
+                    DisplayValue(result)
                 )
             }
             NoOrder { key, value } => {
                 write!(
                     f,
                     "these operations have no linearization (k{key} was {} where the search stopped)",
-                    Shown(value)
+                    DisplayValue(value)
                 )
             }
 
@@ -272,7 +280,7 @@ impl fmt::Display for Evidence {
             DisjointQuorums { previous, .. } => {
                 write!(f, "its quorums need not overlap those of the previous configuration: {previous}")
             }
-            UsesOtherMembers { members } if members.everybody() == 0 => {
+            UsesOtherMembers { members } if members.all_nodes() == 0 => {
                 write!(f, "{node} has no configuration")
             }
             UsesOtherMembers { members } => write!(f, "{node} uses {members}"),
@@ -296,7 +304,7 @@ impl fmt::Display for Evidence {
             }
 
             PreVotesFrom { nodes, members } => {
-                write!(f, "{node} had pre-votes only from {}, not a quorum of {members}", Members(nodes))
+                write!(f, "{node} had pre-votes only from {}, not a quorum of {members}", NodeList(nodes))
             }
             SkippedPreVote => write!(f, "{node} uses PreVote, but had not requested pre-votes for that term"),
             StoodOnStalePreVote { term, from } => write!(
@@ -314,12 +322,12 @@ impl fmt::Display for Evidence {
                 f,
                 "{node} served read {command}, but only {} had confirmed the leader since the read \
                  began, not a quorum of {members}",
-                Members(nodes)
+                NodeList(nodes)
             ),
             ServedWithoutLease { command, nodes, members } => write!(
                 f,
                 "{node} served read {command}, but only {} still backed its lease, not a quorum of {members}",
-                Members(nodes)
+                NodeList(nodes)
             ),
             SentTimeoutNow { to } => write!(f, "{node} sent TimeoutNow to {to}, which voids its lease"),
             ServedAfterTimeoutNow { command } => {
@@ -360,9 +368,9 @@ impl fmt::Display for Milliseconds {
 }
 
 /// The name of a command; `no-op` for an entry without one.
-struct Named(Option<Command>);
+struct CommandName(Option<Command>);
 
-impl fmt::Display for Named {
+impl fmt::Display for CommandName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(command) => command.fmt(f),

@@ -1,4 +1,4 @@
-//! The facts of a finding as values, and their text.
+//! Structured evidence for violations.
 //!
 //! A checker states a fact with a [`Statement`]. Programs read the value: an explanation, for example, needs the term
 //! of a leader or the committed index. People read the text that [`Evidence`] displays.
@@ -9,7 +9,7 @@ use crate::observe::{Kind, Role};
 use crate::operation::{Operation, Value};
 use crate::types::{At, Command, Entry, Index, Nanos, NodeId, Term};
 
-/// A statement, with the place and time at which it became true.
+/// A statement, with the node and the time at which it became true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Evidence {
     /// The node that the statement is about, with the step and the time.
@@ -18,7 +18,7 @@ pub struct Evidence {
     pub says: Statement,
 }
 
-/// A fact about a node, its disk, or the answer that a client received. "The node" is the one in [`Evidence::at`].
+/// A fact about a node, its disk, or a client response. "The node" is the one in [`Evidence::at`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the comment on each variant describes its fields")]
@@ -34,12 +34,12 @@ pub enum Statement {
     LeaderCommitted { term: Term, index: Index, of: Term },
     /// The node leads the term, and a leader needs this many votes.
     NeedsVotes { term: Term, quorum: u32, voters: u32 },
-    /// The node was granted its term by these nodes, given as a set.
+    /// The node received votes for the term from this set of nodes.
     GrantedBy { term: Term, nodes: u64 },
     /// The leader of the term last heard from a peer.
     LastHeard { term: Term, peer: NodeId },
-    /// The node still leads the term, after it has waited for a majority for this long, in nanoseconds of its own clock,
-    /// and has heard from these nodes only, given as a set. It promised to wait no longer than `promised`.
+    /// The node is still leader after `waited` nanoseconds of its own clock without a quorum. It has heard
+    /// only from the set of nodes in `since`. Its declared CheckQuorum limit is `promised`.
     LeadsUnheard { term: Term, since: u64, waited: Nanos, promised: Nanos },
     /// The node voted for a candidate.
     Voted { candidate: NodeId, term: Term },
@@ -83,7 +83,7 @@ pub enum Statement {
 
     /// The node's disk holds this term and vote.
     DiskHolds { term: Term, vote: Option<NodeId> },
-    /// The node's disk does not hold the log of its memory up to this index. `other`: it holds another log up to there.
+    /// The node's in-memory log is not durable up to this index. `other`: the durable log differs there.
     DiskLacks { index: Index, other: bool },
     /// This many disks hold the log up to this index.
     DurableOn { index: Index, disks: usize, nodes: usize },
@@ -102,39 +102,39 @@ pub enum Statement {
     /// The node's state after the index differs from the state in the snapshot of the other fact.
     OtherSnapshotState { index: Index, was: u64, is: u64 },
 
-    /// The node answered the client of a command. The answer confirms the log up to this index.
+    /// The node replied to the client of a command. The response confirms the log up to this index.
     AnsweredAsOf { command: Command, index: Index },
-    /// The node answered the client of an operation. `undecided`: the search for a legal order ran out of steps.
+    /// The node replied to a client operation. `undecided`: the linearizability search ran out of steps.
     Answered { command: Command, operation: Operation, result: Value, undecided: bool },
-    /// A client asked for an operation.
+    /// A client invoked an operation.
     Asked { command: Command, operation: Operation },
-    /// A client asked for an operation, and no node had applied it.
+    /// A client invoked an operation, and no node had applied it.
     AskedOnly { command: Command, operation: Operation },
-    /// No client has asked for the command.
+    /// No client has sent the command.
     NobodyAsked { command: Command },
-    /// The node applied a command that no client has asked for.
+    /// The node applied a command that no client has sent.
     AppliedUnasked { command: Command },
-    /// The node answered a command that no client has asked for.
+    /// The node replied to a command that no client has sent.
     AnsweredUnasked { command: Command },
-    /// An answer was read as of this index, but no node had applied it.
+    /// A read was served at this index, which no node had applied.
     ReadAhead { index: Index },
-    /// Everything up to this index was complete before the client asked for a read.
+    /// An operation at this index had completed before the client invoked a read.
     DoneBefore { index: Index },
-    /// The node knew the index to be committed before a client asked for this read.
+    /// The node knew the index to be committed before a client invoked this read.
     CommittedBefore { index: Index, command: Command },
-    /// The node answered a read without the log, from its state after this index.
+    /// The node served a read without the log, from its state at this index.
     ReadAsOf { command: Command, index: Index },
-    /// This operation was complete at index `done` before the client asked for a read. The read was answered as of the
+    /// This operation completed at index `done` before the client invoked a read, which was served at the
     /// earlier index `read_at`.
     ReadTooOld { command: Command, operation: Operation, done: Index, read_at: Index },
-    /// The value that the log gives a key up to this index.
+    /// The value of a key at this index, according to the log.
     KeyIs { key: u32, value: Value, index: Index },
-    /// The result that the log gives an operation at its index.
+    /// The result of an operation at its index, according to the log.
     LogAnswers { command: Command, operation: Operation, result: Value, index: Index },
-    /// No order explains the answers. The key had this value where the search ended.
+    /// The responses have no linearization. The key had this value where the search ended.
     NoOrder { key: u32, value: Value },
 
-    /// The log that the node reported up to this index is not the log that it has.
+    /// The node's actual log differs at this index from the changes that it reported.
     ReportedOther { index: Index },
     /// The changes that the node reported end at this index.
     ReportedUpTo { index: Index },
@@ -142,9 +142,9 @@ pub enum Statement {
     DiskUpTo { index: Index },
     /// The node recovered a log that differs from the log on its disk.
     RecoveredOther { last: Index },
-    /// The checks know the node's log up to this index.
+    /// The checks have tracked the node's log up to this index.
     FollowedUpTo { index: Index },
-    /// The node reports an end of its log that is absurdly high.
+    /// The node reports an implausibly high last log index.
     ReportedTooFar { last: Index },
     /// The node has a snapshot that ends with the entry of this index and term.
     HasSnapshot { index: Index, term: Term },
@@ -155,32 +155,32 @@ pub enum Statement {
     HandledPreVote { from: NodeId },
     /// The node changed this while it handled the request of the other fact.
     Changed(Changed),
-    /// The node asked for a pre-vote, with a log whose last entry has this term and index.
+    /// The node requested a pre-vote, with a log whose last entry has this term and index.
     AskedWithLog { term: Term, index: Index },
     /// The node granted a pre-vote. The last entry of its own log has this term and index.
     PreVotedWithLog { candidate: NodeId, term: Term, index: Index },
     /// The node handled a message of the leader of the term.
     Heard { leader: NodeId, term: Term },
-    /// The node granted a pre-vote this long after it had heard the leader of the other fact, in virtual time.
+    /// The node granted a pre-vote this long, in virtual time, after the leader contact in the other fact.
     PreVotedSoon { candidate: NodeId, after: Nanos },
-    /// The node voted for a candidate this long after it had heard the leader of the other fact, in virtual time.
+    /// The node granted a vote this long, in virtual time, after the leader contact in the other fact.
     VotedSoon { candidate: NodeId, after: Nanos },
-    /// The node, as leader, told another node to take over, and knew it to hold the log only up to this index.
+    /// The leader sent TimeoutNow to a node whose matchIndex was only `matches`.
     HandsOver { to: NodeId, matches: Index },
-    /// The node stood for election in the term, because it was told to by a node that had led the second term.
+    /// The node started an election for `term` on a stale TimeoutNow from the leader of term `of`.
     StandsForOldLeader { term: Term, leader: NodeId, of: Term },
 
     /// The node led the term and added a configuration to its log.
     ChangedMembers { term: Term, index: Index, members: Membership },
     /// The node had committed the log only up to this index.
     HadCommittedOnly { index: Index },
-    /// The node had committed nothing of the term in which it leads. The last entry that it had committed is this one.
+    /// The leader had committed no entry of its own term. Its last committed entry has this index and term.
     HadNothingOfItsTerm { index: Index, of: Term },
-    /// The node knew these members to be committed.
+    /// The node knew this configuration to be committed.
     KnewMembers { members: Membership },
-    /// The node uses these members, and its log, which ends at this index, does not hold them.
+    /// The node uses this configuration, but its log, which ends at this index, does not contain it.
     UsesMembers { members: Membership, last: Index },
-    /// The node uses these members again, and its log still holds the later ones, which it used before, at this index.
+    /// The node reverted to this configuration, although its log still has the later one at this index.
     ReturnsToMembers { members: Membership, from: Membership, index: Index },
     /// The node started an election.
     Stood { term: Term },
@@ -236,7 +236,7 @@ pub enum Changed {
     Log { last: Index },
     /// It wrote another term or vote than it had written before.
     HardState { term: Term, vote: Option<NodeId> },
-    /// It started its election timer anew.
+    /// It reset its election timer.
     ElectionTimer,
 }
 
@@ -258,14 +258,14 @@ pub enum Effect {
 impl Evidence {
     /// A statement that became true at `at`.
     #[must_use]
-    pub fn new(at: At, says: Statement) -> Self {
-        Self { at, says }
+    pub fn new(at: At, statement: Statement) -> Self {
+        Self { at, says: statement }
     }
 
     /// A statement about `node` that became true at `since`, perhaps because of a step of another node.
     #[must_use]
-    pub fn about(node: NodeId, since: At, says: Statement) -> Self {
-        Self::new(At { node, ..since }, says)
+    pub fn about(node: NodeId, since: At, statement: Statement) -> Self {
+        Self::new(At { node, ..since }, statement)
     }
 }
 

@@ -17,13 +17,13 @@ pub(crate) struct Triage {
     pub(crate) known: Vec<Cause>,
     pub(crate) accepts_all: bool,
     /// For each node, the step and the kind of the last message that it received.
-    received: Vec<Option<(u32, Kind)>>,
-    seen: Vec<Seen>,
+    last_received: Vec<Option<(u32, Kind)>>,
+    records: Vec<CauseRecord>,
 }
 
-/// A cause, with the values that recognise a repetition without formatting.
+/// A cause, with the values needed to recognise a repeat without formatting it again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Seen {
+struct CauseRecord {
     cause: Cause,
     shapes: Vec<Shape>,
     trigger: Option<Kind>,
@@ -37,31 +37,32 @@ impl Triage {
     pub(crate) fn reset(&mut self, nodes: usize) {
         self.known.clear();
         self.accepts_all = false;
-        self.seen.clear();
-        self.received.clear();
-        self.received.resize(nodes, None);
+        self.records.clear();
+        self.last_received.clear();
+        self.last_received.resize(nodes, None);
     }
 
     #[inline]
-    pub(crate) fn received(&mut self, at: At, kind: Kind) {
-        self.received[at.node.slot()] = Some((at.step, kind));
+    pub(crate) fn on_receive(&mut self, at: At, kind: Kind) {
+        self.last_received[at.node.slot()] = Some((at.step, kind));
     }
 
     pub(crate) fn causes(&self) -> impl Iterator<Item = &Cause> {
-        self.seen.iter().map(|seen| &seen.cause)
+        self.records.iter().map(|record| &record.cause)
     }
 
     /// Records the cause of a violation. Returns true if it is known.
     pub(crate) fn record(&mut self, property: Property, at: At, evidence: &[Evidence]) -> bool {
         let (trigger, shapes) = (self.trigger(property, at, evidence), || evidence.iter().map(shape));
-        let is_same = |seen: &&Seen| {
-            (seen.cause.property(), seen.trigger) == (property, trigger)
-                && shapes().eq(seen.shapes.iter().copied())
+        let is_same = |record: &&CauseRecord| {
+            (record.cause.property(), record.trigger) == (property, trigger)
+                && shapes().eq(record.shapes.iter().copied())
         };
-        if let Some(seen) = self.seen.iter().find(is_same) {
-            return seen.is_known;
+        // An invariant can be violated at every step, so avoid formatting the same cause again.
+        if let Some(record) = self.records.iter().find(is_same) {
+            return record.is_known;
         }
-        let names: BTreeSet<String> = evidence.iter().map(name).collect();
+        let names: BTreeSet<String> = evidence.iter().map(variant_name).collect();
         let mut text = Vec::from_iter(names).join(" + ");
         text.extend(trigger.map(|kind| format!(" on {}", kind.name())));
         let cause = match property.class() {
@@ -69,25 +70,31 @@ impl Triage {
             _ => Cause::new(property, &text),
         };
         let is_known = self.accepts_all || self.known.contains(&cause);
-        self.seen.push(Seen { cause, shapes: shapes().collect(), trigger, is_known });
+        self.records.push(CauseRecord { cause, shapes: shapes().collect(), trigger, is_known });
         is_known
     }
 
     /// The cause of a safety violation, which names the invariant that the run violated first. Different bugs end
     /// in the same violation, but usually break different invariants on the way.
     fn safety_cause(&self, property: Property, text: &str) -> Cause {
-        let after =
-            |seen: &Seen| Cause::new(property, &format!("{text} after {}", seen.cause.property().name()));
-        let alone = Cause::new(property, text);
-        let Some(first) = self.seen.first() else { return alone };
+        let cause_after = |record: &CauseRecord| {
+            Cause::new(property, &format!("{text} after {}", record.cause.property().name()))
+        };
+        let plain_cause = Cause::new(property, text);
+        let Some(first) = self.records.first() else { return plain_cause };
         // Two known bugs can meet in one run in any order, which is no sign of a third. The run then counts towards
         // the entry that it would have matched without the unrelated violations.
-        let all_known = self.seen.iter().all(|seen| seen.is_known);
-        let listed = self.seen.iter().map(after).chain([alone]).find(|cause| self.known.contains(cause));
-        listed.filter(|_| all_known).unwrap_or_else(|| after(first))
+        let all_known = self.records.iter().all(|record| record.is_known);
+        let listed = self
+            .records
+            .iter()
+            .map(cause_after)
+            .chain([plain_cause])
+            .find(|cause| self.known.contains(cause));
+        listed.filter(|_| all_known).unwrap_or_else(|| cause_after(first))
     }
 
-    /// The message whose handler caused the violation. `None` for checks that run between steps.
+    /// The message whose handler caused the violation. `NotLinearizable` for checks that run between steps.
     fn trigger(&self, property: Property, at: At, evidence: &[Evidence]) -> Option<Kind> {
         use Property::{
             AcknowledgedMeansKept, Audit, FreshReads, Linearizability, LogOrder, StepsDownInTime,
@@ -97,13 +104,13 @@ impl Triage {
             AcknowledgedMeansKept | Audit | FreshReads | Linearizability | LogOrder | StepsDownInTime
         ) || evidence
             .iter()
-            .any(|one| matches!(one.says, Statement::DiskReplaced { .. } | Statement::WasCommitted { .. }));
-        self.handled(at).filter(|_| !is_between_steps)
+            .any(|item| matches!(item.says, Statement::DiskReplaced { .. } | Statement::WasCommitted { .. }));
+        self.handled_message(at).filter(|_| !is_between_steps)
     }
 
     /// The message that this step handled, if any.
-    pub(crate) fn handled(&self, at: At) -> Option<Kind> {
-        let (step, kind) = (*self.received.get(at.node.slot())?)?;
+    pub(crate) fn handled_message(&self, at: At) -> Option<Kind> {
+        let (step, kind) = (*self.last_received.get(at.node.slot())?)?;
         (step == at.step).then_some(kind)
     }
 }
@@ -126,7 +133,7 @@ fn shape(evidence: &Evidence) -> Shape {
 }
 
 /// The name of a statement in a cause, with its qualifier if it has one.
-fn name(evidence: &Evidence) -> String {
+fn variant_name(evidence: &Evidence) -> String {
     let variant = cause_name(&evidence.says);
     match shape(evidence) {
         (_, "") => variant.to_owned(),
@@ -147,7 +154,7 @@ mod tests {
         let (mut triage, at) = (Triage { known, ..Triage::default() }, At::default());
         let evidence = [Evidence { at, says: Statement::InTerm { term: 1 } }];
         let [.., is_known] =
-            [Monotonicity, TermsGoUp, LogMatching].map(|it| triage.record(it, at, &evidence));
+            [Monotonicity, TermsGoUp, LogMatching].map(|property| triage.record(property, at, &evidence));
         (triage.causes().last().unwrap().text().to_owned(), is_known)
     }
 
@@ -162,12 +169,12 @@ mod tests {
             (Statement::Changed(Changed::HardState { term: 1, vote: None }), "Changed(hard state)"),
             (Statement::Changed(Changed::ElectionTimer), "Changed(election timer)"),
         ] {
-            assert_eq!(name(&Evidence::new(At::default(), says)), expected);
+            assert_eq!(variant_name(&Evidence::new(At::default(), says)), expected);
         }
     }
 
     #[test]
-    fn unrelated_known_violations_do_not_change_the_cause_of_a_safety_violation() {
+    fn safety_cause_ignores_unrelated_known_violations() {
         let (first, second) = ((Monotonicity, "InTerm"), (TermsGoUp, "InTerm"));
         let exact = "InTerm after monotonicity";
         for listed in ["InTerm", "InTerm after terms_go_up", exact] {

@@ -1,4 +1,4 @@
-//! The checks that run only if the system reports their input, and whether a run gave it to them.
+//! The optional checks, which run only if the system reports their input, and which ones a run exercised.
 //!
 //! These are finer than properties: `persist_before_send` checks votes even if no message says which entries it
 //! acknowledges.
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_check_has_its_own_row_and_name() {
+    fn table_is_in_enum_order_and_names_round_trip() {
         for (position, (check, name, _)) in Check::TABLE.into_iter().enumerate() {
             assert_eq!(check as usize, position);
             assert_eq!(Vec::from_iter(Exercised::from_names(&[name.to_owned()]).names()), [name]);

@@ -1,20 +1,20 @@
-//! The judge: searches for a legal order of the operations that clients saw.
+//! Searches for a linearization (a legal order) of a client history.
 //!
-//! Its input is what the clients know: each operation, when it was invoked and answered, and the result. It does not
-//! use the log, so it can test the checker in `checkers/linearizability.rs`: a history that the checker accepts must
-//! have a legal order.
+//! Its input is only what the clients know: each operation, its invocation and response times, and its
+//! result. It does not use the log, so it can test the checker in `checkers/linearizability.rs`: a history
+//! that the checker accepts must be linearizable.
 //!
-//! Linearizability is local (Herlihy and Wing): a history is legal if the history of each key is, so each key is judged
-//! alone. Finding an order is hard in general, but easy if it is known which write each answer refers to (Gibbons and
-//! Korach). Here the answers mostly show it, because no two commands write the same value.
+//! Linearizability is local (Herlihy and Wing), so each key is checked separately. Finding an order is hard
+//! in general, but easy if it is known which write each response refers to (Gibbons and Korach). Here the
+//! responses usually show that, because no two commands write the same value.
 //!
 //! | file | task |
 //! |---|---|
-//! | `observed_values.rs` | finds the value that each call found, the call that wrote it, and whether this is certain |
+//! | `observed_values.rs` | infers the value that each call read, its writer, and whether this is certain |
 //! | `chains.rs` | builds the one order that is legal if any order is, without a search |
-//! | `plain.rs` | searches all orders, if `observed_values.rs` is not certain and the order of `chains.rs` is not legal |
+//! | `search.rs` | searches all orders, if `observed_values.rs` is not certain and the order of `chains.rs` is not legal |
 //! | `contradiction.rs` | picks the few calls of an illegal history that contradict each other |
-//! | `registers.rs` | rewrites a history for judges that do not know appends |
+//! | `registers.rs` | rewrites a history for checkers that do not support appends |
 //! | `imported/` | checks histories from outside the simulator, in which values repeat and may be strings |
 
 mod observed_values;
@@ -22,8 +22,8 @@ mod observed_values;
 mod chains;
 mod contradiction;
 pub mod imported;
-mod plain;
 mod registers;
+mod search;
 #[cfg(test)]
 mod tests;
 
@@ -33,27 +33,29 @@ pub use registers::without_appends;
 use crate::operation::{Operation, Value};
 use std::collections::BTreeMap;
 
-/// The max length of `before` in [`Judgement::Illegal`].
+#[doc(hidden)]
+pub use crate::compat::linearize::*;
+
+/// The max length of `before` in [`HistoryVerdict::Illegal`].
 const CONTEXT_CALLS: usize = 4;
 
 /// An operation as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The operation that the client asked for.
+    /// The requested operation.
     pub operation: Operation,
-    /// The position of the invocation among all invocations and answers.
+    /// The sequence number of the invocation among all invocations and responses.
     pub invoked: u64,
-    /// The position of the answer among all invocations and answers, and the result; `None` if the client got no
-    /// answer.
+    /// The sequence number of the response, and its result; `NotLinearizable` if the client got no response.
     pub answered: Option<(u64, Value)>,
 }
 
-/// The result of the judge.
+/// The result of a linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Judgement {
-    /// There is a legal order.
+pub enum HistoryVerdict {
+    /// The history is linearizable.
     Legal,
-    /// The calls on one key have no legal order. Calls are given as positions in the judged history.
+    /// The calls on one key are not linearizable. Calls are given as positions in the history.
     Illegal {
         /// The key.
         key: u32,
@@ -61,23 +63,24 @@ pub enum Judgement {
         stored: Value,
         /// The last calls before that point, in order; at most four.
         before: Vec<usize>,
-        /// The answered calls that could come next at that point. None of them fits.
+        /// The completed calls that could be next at that point. None of their results matches.
         stuck: Vec<usize>,
     },
     /// The search of some key ran out of steps, and no other key is illegal.
     Undecided,
 }
 
-/// Judges a history with at most `budget` steps for each key.
+/// Checks a history for linearizability, with at most `budget` steps for each key.
 ///
-/// One step tries one call at one place. If the answers show which call wrote every found value, a key needs little
-/// more than one step for each call. Otherwise the judge searches all orders, which takes long if many calls overlap.
+/// One step tries one call at one position. If the responses identify the writer of every observed value,
+/// a key needs about one step per call. Otherwise all orders are searched, which is slow if many calls
+/// overlap.
 ///
 /// # Panics
 ///
-/// If a call is answered before it is invoked.
+/// If a call completes before it is invoked.
 #[must_use]
-pub fn judge(calls: &[Call], budget: u64) -> Judgement {
+pub fn check_history(calls: &[Call], budget: u64) -> HistoryVerdict {
     let mut keys: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
     for (position, call) in calls.iter().enumerate() {
         if let Call { invoked, answered: Some((answered, _)), .. } = *call {
@@ -85,37 +88,45 @@ pub fn judge(calls: &[Call], budget: u64) -> Judgement {
         }
         keys.entry(call.operation.key()).or_default().push(position);
     }
-    let mut judgement = Judgement::Legal;
+    let mut verdict = HistoryVerdict::Legal;
     for (key, positions) in keys {
-        match judge_key(calls, &positions, budget) {
-            Found::Order => {}
-            Found::None(Impasse { stored, before, stuck }) => {
-                return Judgement::Illegal { key, stored, before, stuck };
+        match check_key(calls, &positions, budget) {
+            KeyResult::Linearizable => {}
+            KeyResult::NotLinearizable(DeadEnd { stored, before, stuck }) => {
+                return HistoryVerdict::Illegal { key, stored, before, stuck };
             }
-            Found::OutOfSteps => judgement = Judgement::Undecided,
+            // Keep checking: another key may still prove a violation.
+            KeyResult::OutOfSteps => verdict = HistoryVerdict::Undecided,
         }
     }
-    judgement
+    verdict
 }
 
-fn judge_key(calls: &[Call], positions: &[usize], budget: u64) -> Found {
-    let Some(mut steps) = budget.checked_sub(positions.len() as u64) else { return Found::OutOfSteps };
-    let Some(told) = observed_values::told(calls, positions, &mut steps) else { return Found::OutOfSteps };
-    let found = chains::order(calls, &told.parts);
-    if told.sure || found == Found::Order { found } else { plain::search(calls, positions, steps) }
+fn check_key(calls: &[Call], positions: &[usize], budget: u64) -> KeyResult {
+    let Some(mut steps) = budget.checked_sub(positions.len() as u64) else { return KeyResult::OutOfSteps };
+    let Some(inferred) = observed_values::infer_accesses(calls, positions, &mut steps) else {
+        return KeyResult::OutOfSteps;
+    };
+    let result = chains::linearize(calls, &inferred.accesses);
+    // A failure based on guessed writers proves nothing, so fall back to the full search.
+    if inferred.is_certain || result == KeyResult::Linearizable {
+        result
+    } else {
+        search::search(calls, positions, steps)
+    }
 }
 
 /// The result for one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Found {
-    Order,
-    None(Impasse),
+enum KeyResult {
+    Linearizable,
+    NotLinearizable(DeadEnd),
     OutOfSteps,
 }
 
-/// The furthest point of a search that found no legal order. The fields are those of [`Judgement::Illegal`].
+/// The furthest point of a search that found no legal order. The fields are those of [`HistoryVerdict::Illegal`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Impasse {
+struct DeadEnd {
     stored: Value,
     before: Vec<usize>,
     stuck: Vec<usize>,

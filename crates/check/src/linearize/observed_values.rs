@@ -1,107 +1,113 @@
-//! Derives from the answers on one key which value each call found, and which call wrote that value.
+//! Infers from the responses on one key which value each call read, and which call wrote that value.
 //!
-//! The answer of a get or of a compare-and-set is the value that was stored, and the value before an append can be
-//! computed from its answer. These values are called *found*. If an unanswered call wrote a found value, the value that
-//! it needed before it is found as well.
+//! A get or a compare-and-set returns the stored value, and the value before an append can be computed from
+//! its result. These are the *observed* values. If a call without a response wrote an observed value, the
+//! value that it must have read is observed as well.
 //!
-//! If exactly one call can have written each found value, the result is certain, and no found value comes back after a
-//! change. Then an unanswered call either wrote a found value, and must have taken effect, or it can be left out,
-//! because a put overwrote its value before another call saw it. If several calls can have written a found value, this
-//! module chooses one of them. An order that follows from the choice is legal, but if no order follows, that proves
-//! nothing. `chains.rs` builds the order.
+//! If each observed value has exactly one possible writer, the result is certain, and no observed value
+//! recurs after a change. Then a call without a response either wrote an observed value and must have taken
+//! effect, or can be left out, because a put overwrote its value unobserved. If a value has several possible
+//! writers, this module picks one. An order that follows from this choice is legal, but failing to find one
+//! proves nothing. `chains.rs` builds the order.
 
 use super::Call;
-use crate::operation::{Operation, Value, appended_to};
+use crate::operation::{Operation, Value, undo_append};
 use std::collections::BTreeSet;
 
-/// The effect of a call in every legal order.
+/// The value that a call reads and the value that it writes, in every linearization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Part {
+pub(super) struct Access {
     pub(super) position: usize,
-    /// The value before the call; `None` for a put, which fits any value.
-    pub(super) finds: Option<Value>,
+    /// The value before the call; `NotLinearizable` for a put, which fits any value.
+    pub(super) reads: Option<Value>,
     /// The value after the call, if the call changes it.
-    pub(super) makes: Option<Value>,
+    pub(super) writes: Option<Value>,
 }
 
-/// With at most this many unanswered appends, all their sequences are tried for every value.
-const APPENDS_FEW: usize = 4;
+/// With at most this many appends without a response, all their sequences are tried for every value.
+const MAX_EXHAUSTIVE_APPENDS: usize = 4;
 
-/// From this sequence length on, a table holds the results of the first append.
-const ROW_LONG: usize = 3;
+/// The sequence length from which the results of the first append are looked up in a table.
+const LOOKUP_TABLE_MIN_LEN: usize = 3;
 
 /// The calls on a key that must take effect, with their values.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Told {
-    pub(super) parts: Vec<Part>,
-    /// Whether each found value can have been written in one way only. Then every legal order agrees with `parts`.
-    pub(super) sure: bool,
+pub(super) struct InferredAccesses {
+    pub(super) accesses: Vec<Access>,
+    /// Whether each observed value has only one derivation. Then every linearization agrees with `accesses`.
+    pub(super) is_certain: bool,
 }
 
-/// Derives the parts of a key's calls; `None` if the steps run out.
-pub(super) fn told(calls: &[Call], positions: &[usize], steps: &mut u64) -> Option<Told> {
-    let answered = |&position: &usize| {
+/// Infers the values that a key's calls read and write; `NotLinearizable` if the steps run out.
+pub(super) fn infer_accesses(
+    calls: &[Call],
+    positions: &[usize],
+    steps: &mut u64,
+) -> Option<InferredAccesses> {
+    let completed_access = |&position: &usize| {
         let (_, result) = calls[position].answered?;
-        Some(part(position, calls[position].operation, result))
+        Some(access_of(position, calls[position].operation, result))
     };
-    let mut parts: Vec<Part> = positions.iter().filter_map(answered).collect();
-    let mut makers = Makers::new(calls, positions, &parts);
-    // Each found value, with the time of an answer that shows it. The latest time is taken first: the call that wrote
-    // the value was invoked before it.
-    let found = |part: &Part| Some((calls[part.position].answered?.0, part.finds?));
-    let mut wanted: BTreeSet<(u64, Value)> = parts.iter().filter_map(found).collect();
-    let (mut seen, mut sure) = (BTreeSet::new(), true);
+    let mut accesses: Vec<Access> = positions.iter().filter_map(completed_access).collect();
+    let mut writers = Writers::new(calls, positions, &accesses);
+    // Each observed value, with the time of a response that shows it. The latest time is taken first:
+    // the value's writer was invoked before it.
+    let observed = |access: &Access| Some((calls[access.position].answered?.0, access.reads?));
+    let mut unexplained: BTreeSet<(u64, Value)> = accesses.iter().filter_map(observed).collect();
+    let (mut explained, mut is_certain) = (BTreeSet::new(), true);
     // Try short sequences first, so that fewer appends are left for the long ones.
-    for row_max in 1..=makers.appends.len().max(1) {
-        if row_max == ROW_LONG {
-            makers.look_ahead();
+    for max_len in 1..=writers.appends.len().max(1) {
+        if max_len == LOOKUP_TABLE_MIN_LEN {
+            writers.build_lookup_table();
         }
-        let mut missed = BTreeSet::new();
-        while let Some((until, value)) = wanted.pop_last() {
-            if seen.contains(&value) {
+        let mut deferred = BTreeSet::new();
+        while let Some((until, value)) = unexplained.pop_last() {
+            if explained.contains(&value) {
                 continue;
             }
-            let Ways { maker, all, count } = makers.ways(value, until, row_max, steps)?;
-            if count == 0 && !all {
-                missed.insert((until, value));
-                sure = false;
+            let Derivations { writer, is_exhaustive, count } =
+                writers.derivations(value, until, max_len, steps)?;
+            if count == 0 && !is_exhaustive {
+                deferred.insert((until, value));
+                is_certain = false;
                 continue;
             }
-            seen.insert(value);
-            sure &= all && count < 2;
-            if let Some(maker) = maker.filter(|maker| calls[maker.position].answered.is_none()) {
-                wanted.extend(maker.finds.map(|before| (until, before)));
-                makers.take(maker);
-                parts.push(maker);
+            explained.insert(value);
+            is_certain &= is_exhaustive && count < 2;
+            // A writer without a response must have taken effect, so the value it read needs a writer too.
+            if let Some(writer) = writer.filter(|writer| calls[writer.position].answered.is_none()) {
+                unexplained.extend(writer.reads.map(|before| (until, before)));
+                writers.mark_used(writer);
+                accesses.push(writer);
             }
         }
-        wanted = missed;
+        unexplained = deferred;
     }
-    Some(Told { parts, sure })
+    Some(InferredAccesses { accesses, is_certain })
 }
 
-fn part(position: usize, operation: Operation, result: Value) -> Part {
-    let (finds, makes) = match operation {
+fn access_of(position: usize, operation: Operation, result: Value) -> Access {
+    let (reads, writes) = match operation {
         Operation::Get { .. } => (Some(result), None),
         Operation::Put { value, .. } => (None, Some(value)),
-        Operation::Append { value, .. } => (Some(appended_to(result, value)), Some(result)),
+        Operation::Append { value, .. } => (Some(undo_append(result, value)), Some(result)),
         Operation::CompareAndSet { expected, value, .. } => {
             (Some(result), (result == expected).then_some(value))
         }
     };
-    Part { position, finds, makes: makes.filter(|_| finds != makes) }
+    Access { position, reads, writes: writes.filter(|_| reads != writes) }
 }
 
-/// The possible ways in which a value was written.
-struct Ways {
-    /// The last call of one of these ways; `None` if there is none, or if the value is the initial one.
-    maker: Option<Part>,
-    /// Whether all ways were searched, and the number that was found.
-    all: bool,
+/// The possible derivations of a value: the call sequences that could have written it.
+struct Derivations {
+    /// The last call of one derivation; `NotLinearizable` if there is none, or if the value is the initial one.
+    writer: Option<Access>,
+    /// Whether the search was exhaustive. If so, `count` is the number of derivations.
+    is_exhaustive: bool,
     count: usize,
 }
 
-/// An unanswered append.
+/// An append without a response.
 #[derive(Clone, Copy, Debug)]
 struct Append {
     invoked: u64,
@@ -111,123 +117,125 @@ struct Append {
 
 /// The calls that can have written each value.
 #[derive(Default)]
-struct Makers {
-    /// The values that were written by any call other than an unanswered append, each with its call; sorted by value.
-    known: Vec<(Value, Part)>,
-    /// The values that answered calls found, sorted.
-    found: Vec<Value>,
-    /// The results of each append after each known or found value, sorted by result. Empty until the sequences are long
-    /// enough to make the table worth its cost.
-    second: Vec<(Value, usize)>,
-    /// The unanswered appends, which can write any value, in the order of their invocations.
+struct Writers {
+    /// The known written values with their writers, sorted by value. Excludes appends without a response.
+    known: Vec<(Value, Access)>,
+    /// The values that completed calls read, sorted.
+    observed: Vec<Value>,
+    /// The result of each append on each written or observed value, sorted by result. Empty until the
+    /// sequences are long enough to make the table worth its cost.
+    after_one_append: Vec<(Value, usize)>,
+    /// The appends without a response, which can write any value, in invocation order.
     appends: Vec<Append>,
 }
 
-impl Makers {
-    fn new(calls: &[Call], positions: &[usize], answered: &[Part]) -> Self {
-        let mut found: Vec<Value> = answered.iter().filter_map(|part| part.finds).collect();
-        found.sort_unstable();
-        let mut makers = Self { found, ..Self::default() };
-        let known = |part: Part| part.makes.map(|value| (value, part));
-        makers.known.extend(answered.iter().copied().filter_map(known));
+impl Writers {
+    fn new(calls: &[Call], positions: &[usize], completed: &[Access]) -> Self {
+        let mut observed: Vec<Value> = completed.iter().filter_map(|access| access.reads).collect();
+        observed.sort_unstable();
+        let mut writers = Self { observed, ..Self::default() };
+        let known = |access: Access| access.writes.map(|value| (value, access));
+        writers.known.extend(completed.iter().copied().filter_map(known));
         for &position in positions.iter().filter(|&&position| calls[position].answered.is_none()) {
             let Call { operation, invoked, .. } = calls[position];
             match operation {
                 Operation::Get { .. } => {}
                 Operation::Append { value: added, .. } => {
-                    makers.appends.push(Append { invoked, position, added });
+                    writers.appends.push(Append { invoked, position, added });
                 }
-                // If it stored its value, then it found the value that it expects.
+                // If it stored its value, it must have read the expected one.
                 Operation::CompareAndSet { expected, .. } => {
-                    makers.known.extend(known(part(position, operation, expected)));
+                    writers.known.extend(known(access_of(position, operation, expected)));
                 }
-                Operation::Put { .. } => makers.known.extend(known(part(position, operation, 0))),
+                Operation::Put { .. } => writers.known.extend(known(access_of(position, operation, 0))),
             }
         }
-        makers.known.sort_unstable_by_key(|&(value, part)| (value, part.position));
-        makers.appends.sort_unstable_by_key(|append| append.invoked);
-        makers
+        writers.known.sort_unstable_by_key(|&(value, access)| (value, access.position));
+        writers.appends.sort_unstable_by_key(|append| append.invoked);
+        writers
     }
 
-    fn known(&self, value: Value) -> &[(Value, Part)] {
+    fn writers_of(&self, value: Value) -> &[(Value, Access)] {
         let from = self.known.partition_point(|&(known, _)| known < value);
-        let many = self.known[from..].iter().take_while(|&&(known, _)| known == value).count();
-        &self.known[from..from + many]
+        let count = self.known[from..].iter().take_while(|&&(known, _)| known == value).count();
+        &self.known[from..from + count]
     }
 
-    /// Fills the table with the results of one append after every known or found value.
-    fn look_ahead(&mut self) {
+    /// Fills the lookup table with the result of one append on every written or observed value.
+    fn build_lookup_table(&mut self) {
         let known = self.known.iter().map(|&(value, _)| value);
-        for value in known.chain(self.found.iter().copied()).chain([0]) {
-            let made = |append: &Append| {
+        for value in known.chain(self.observed.iter().copied()).chain([0]) {
+            let result = |append: &Append| {
                 let operation = Operation::Append { key: 0, value: append.added };
                 (operation.apply(value).stored, append.position)
             };
-            self.second.extend(self.appends.iter().map(made));
+            self.after_one_append.extend(self.appends.iter().map(result));
         }
-        self.second.sort_unstable();
-        self.second.dedup();
+        self.after_one_append.sort_unstable();
+        self.after_one_append.dedup();
     }
 
-    /// Marks an unanswered call as used: it wrote a value, so it cannot have written another one.
-    fn take(&mut self, maker: Part) {
-        self.appends.retain(|append| append.position != maker.position);
+    /// Marks a call without a response as used: it wrote one value, so it cannot have written another.
+    fn mark_used(&mut self, writer: Access) {
+        self.appends.retain(|append| append.position != writer.position);
     }
 
-    /// The ways in which `value` can have been written. `until` is the time of the last answer that shows it. `None` if
-    /// the steps run out.
+    /// Finds the derivations of `value`, which was last observed at time `until`. `NotLinearizable` if the steps run out.
     ///
-    /// With more than a few unanswered appends there are too many sequences to try all of them. Then only the shortest
-    /// sequences that lead to the value are used, up to `row_max` appends, and none if another call wrote it.
-    fn ways(&self, value: Value, until: u64, row_max: usize, steps: &mut u64) -> Option<Ways> {
-        let known = self.known(value);
+    /// With more than a few pending appends, there are too many sequences to try them all. Then only the
+    /// shortest ones are used, of up to `max_len` appends, and none if another call wrote the value.
+    fn derivations(&self, value: Value, until: u64, max_len: usize, steps: &mut u64) -> Option<Derivations> {
+        let known = self.writers_of(value);
         let mut count = known.len() + usize::from(value == 0);
-        let mut maker = known.first().map(|&(_, part)| part);
+        let mut writer = known.first().map(|&(_, access)| access);
         let appends = &self.appends[..self.appends.partition_point(|append| append.invoked <= until)];
-        let all = appends.len() <= APPENDS_FEW;
-        let row_max = if all { appends.len() } else { row_max };
-        for row in 0..row_max {
-            if !all && count > 0 || count > 1 {
+        let is_exhaustive = appends.len() <= MAX_EXHAUSTIVE_APPENDS;
+        let max_len = if is_exhaustive { appends.len() } else { max_len };
+        for len in 0..max_len {
+            if !is_exhaustive && count > 0 || count > 1 {
                 break;
             }
             for &Append { position, added, .. } in appends {
-                let before = appended_to(value, added);
-                let last = maker.is_some_and(|maker| maker.position == position);
-                let rows = Rows { makers: self, appends };
-                if !last && before != value && rows.reach(before, row, &mut vec![position], steps)? {
-                    maker = maker.or(Some(Part { position, finds: Some(before), makes: Some(value) }));
+                let before = undo_append(value, added);
+                let is_counted = writer.is_some_and(|writer| writer.position == position);
+                let sequences = AppendSequences { writers: self, appends };
+                if !is_counted
+                    && before != value
+                    && sequences.can_reach(before, len, &mut vec![position], steps)?
+                {
+                    writer = writer.or(Some(Access { position, reads: Some(before), writes: Some(value) }));
                     count += 1;
                 }
             }
         }
-        Some(Ways { maker, all, count })
+        Some(Derivations { writer, is_exhaustive, count })
     }
 }
 
-/// Sequences of unanswered appends that come directly after one another.
-struct Rows<'a> {
-    makers: &'a Makers,
+/// A search over sequences of consecutive appends without a response.
+struct AppendSequences<'a> {
+    writers: &'a Writers,
     appends: &'a [Append],
 }
 
-impl Rows<'_> {
-    /// Returns true if a sequence of `row` appends, none of them in `later`, can lead to this value.
-    fn reach(&self, value: Value, row: usize, later: &mut Vec<usize>, steps: &mut u64) -> Option<bool> {
+impl AppendSequences<'_> {
+    /// Returns true if a sequence of `len` appends, none of them in `used`, can lead to this value.
+    fn can_reach(&self, value: Value, len: usize, used: &mut Vec<usize>, steps: &mut u64) -> Option<bool> {
         *steps = steps.checked_sub(1)?;
-        if row == 0 {
-            let found = || self.makers.found.binary_search(&value).is_ok();
-            return Some(value == 0 || !self.makers.known(value).is_empty() || found());
+        if len == 0 {
+            let observed = || self.writers.observed.binary_search(&value).is_ok();
+            return Some(value == 0 || !self.writers.writers_of(value).is_empty() || observed());
         }
-        if row == 1 && !self.makers.second.is_empty() {
-            return Some(self.is_second(value, later));
+        if len == 1 && !self.writers.after_one_append.is_empty() {
+            return Some(self.is_one_append_away(value, used));
         }
         for &Append { position, added, .. } in self.appends {
-            if later.contains(&position) {
+            if used.contains(&position) {
                 continue;
             }
-            later.push(position);
-            let reached = self.reach(appended_to(value, added), row - 1, later, steps)?;
-            later.pop();
+            used.push(position);
+            let reached = self.can_reach(undo_append(value, added), len - 1, used, steps)?;
+            used.pop();
             if reached {
                 return Some(true);
             }
@@ -235,12 +243,12 @@ impl Rows<'_> {
         Some(false)
     }
 
-    /// Returns true if one append, not in `later`, makes this value from a known or found value.
-    fn is_second(&self, value: Value, later: &[usize]) -> bool {
-        let second = &self.makers.second;
-        let from = second.partition_point(|&(made, _)| made < value);
-        let ways = second[from..].iter().take_while(|&&(made, _)| made == value);
-        let may_come = |position| self.appends.iter().any(|append| append.position == position);
-        ways.into_iter().any(|&(_, position)| !later.contains(&position) && may_come(position))
+    /// Returns true if one append, not in `used`, produces this value from a written or observed value.
+    fn is_one_append_away(&self, value: Value, used: &[usize]) -> bool {
+        let after_one_append = &self.writers.after_one_append;
+        let from = after_one_append.partition_point(|&(result, _)| result < value);
+        let candidates = after_one_append[from..].iter().take_while(|&&(result, _)| result == value);
+        let is_available = |position| self.appends.iter().any(|append| append.position == position);
+        candidates.into_iter().any(|&(_, position)| !used.contains(&position) && is_available(position))
     }
 }

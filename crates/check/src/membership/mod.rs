@@ -1,7 +1,7 @@
-//! Who belongs to the cluster, and who counts in a quorum (§6).
+//! Cluster configurations and their quorums (§6).
 //!
-//! A majority decides. While the cluster goes over from one set of voters to another (joint consensus), a majority of
-//! both sets is needed. Learners receive the log and count for nothing (thesis §4.2.1).
+//! A quorum is a majority of the voters. During joint consensus, it needs a majority of both the old and
+//! the new voters. Learners receive the log but do not count (thesis §4.2.1).
 
 mod quorum_sizes;
 
@@ -22,11 +22,11 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// How many machines a cluster may have that changes its members: a [`Command`] has room for so many.
+    /// The max cluster size with membership changes, limited by what fits into a [`Command`].
     pub const MAX_NODES: usize = 21;
 
-    /// The mark of a command that stands for a configuration.
-    const MARK: u64 = 1 << 63;
+    /// The bit that marks a command as an encoded configuration.
+    const CONFIG_FLAG: u64 = 1 << 63;
 
     /// The first `count` nodes, all of which vote.
     #[must_use]
@@ -42,7 +42,7 @@ impl Membership {
 
     /// The nodes that receive the log, as a set.
     #[must_use]
-    pub fn everybody(self) -> u64 {
+    pub fn all_nodes(self) -> u64 {
         self.voters | self.outgoing | self.learners
     }
 
@@ -50,36 +50,37 @@ impl Membership {
     #[must_use]
     #[inline]
     pub fn has_quorum(self, nodes: u64) -> bool {
-        let has_majority = |half: u64| (nodes & half).count_ones() >= majority(half.count_ones());
+        let has_majority = |voters: u64| (nodes & voters).count_ones() >= majority(voters.count_ones());
         has_majority(self.voters) && (self.outgoing == 0 || has_majority(self.outgoing))
     }
 
-    /// The half that lacks a majority of these nodes, as a set; the voters if neither does.
+    /// The voter set in which these nodes lack a majority. If there is none, the last one that is checked.
     #[must_use]
-    pub fn weaker_half(self, nodes: u64) -> u64 {
-        let voters_agree = Self { outgoing: 0, ..self }.has_quorum(nodes);
-        if voters_agree && self.is_joint() { self.outgoing } else { self.voters }
+    pub fn set_without_majority(self, nodes: u64) -> u64 {
+        let has_new_majority = Self { outgoing: 0, ..self }.has_quorum(nodes);
+        if has_new_majority && self.is_joint() { self.outgoing } else { self.voters }
     }
 
-    /// The command that stands for this configuration in a log. Systems put it there, and no client asks for it. `None`
-    /// if there are no voters, or if a node is beyond [`Membership::MAX_NODES`].
+    /// Encodes this configuration as a log command, which systems append and clients never send. `NotLinearizable` if
+    /// there are no voters, or if a node is beyond [`Membership::MAX_NODES`].
     #[must_use]
     pub fn to_command(self) -> Option<Command> {
         let Self { voters, outgoing, learners } = self;
-        let fits = voters != 0 && self.everybody() >> Self::MAX_NODES == 0;
-        let word = Self::MARK | learners << (2 * Self::MAX_NODES) | outgoing << Self::MAX_NODES | voters;
+        let fits = voters != 0 && self.all_nodes() >> Self::MAX_NODES == 0;
+        let word =
+            Self::CONFIG_FLAG | learners << (2 * Self::MAX_NODES) | outgoing << Self::MAX_NODES | voters;
         Command::from_word(word).filter(|_| fits)
     }
 
-    /// The configuration that a command stands for; `None` for the command of a client.
+    /// Decodes the configuration in a command; `NotLinearizable` for a client command.
     #[must_use]
     #[inline]
-    pub fn of(command: Command) -> Option<Self> {
+    pub fn from_command(command: Command) -> Option<Self> {
         let word = command.word();
-        if word & Self::MARK == 0 { None } else { Some(Self::read(word)) }
+        if word & Self::CONFIG_FLAG == 0 { None } else { Some(Self::decode(word)) }
     }
 
-    /// The same command as bytes: what is kept with the state of a snapshot.
+    /// Encodes this configuration as bytes, for storing with a snapshot.
     #[must_use]
     pub fn to_bytes(self) -> Option<[u8; 8]> {
         self.to_command().map(|command| command.word().to_le_bytes())
@@ -87,13 +88,13 @@ impl Membership {
 
     /// Reverses [`Membership::to_bytes`].
     #[must_use]
-    pub fn of_bytes(bytes: &[u8]) -> Option<Self> {
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let word = u64::from_le_bytes(bytes.try_into().ok()?);
-        Command::from_word(word).and_then(Self::of)
+        Command::from_word(word).and_then(Self::from_command)
     }
 
-    fn read(word: u64) -> Self {
-        let set = |place: usize| word >> (place * Self::MAX_NODES) & ((1 << Self::MAX_NODES) - 1);
+    fn decode(word: u64) -> Self {
+        let set = |position: usize| word >> (position * Self::MAX_NODES) & ((1 << Self::MAX_NODES) - 1);
         Self { voters: set(0), outgoing: set(1), learners: set(2) }
     }
 }
@@ -101,21 +102,21 @@ impl Membership {
 impl fmt::Display for Membership {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_joint() {
-            write!(f, "joint voters {} -> {}", Members(self.outgoing), Members(self.voters))?;
+            write!(f, "joint voters {} -> {}", NodeList(self.outgoing), NodeList(self.voters))?;
         } else {
-            write!(f, "voters {}", Members(self.voters))?;
+            write!(f, "voters {}", NodeList(self.voters))?;
         }
         if self.learners != 0 {
-            write!(f, ", learners {}", Members(self.learners))?;
+            write!(f, ", learners {}", NodeList(self.learners))?;
         }
         Ok(())
     }
 }
 
 /// A set of nodes as text: `{n1, n3}`.
-pub(crate) struct Members(pub(crate) u64);
+pub(crate) struct NodeList(pub(crate) u64);
 
-impl fmt::Display for Members {
+impl fmt::Display for NodeList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
         let mut separator = "";
@@ -129,7 +130,7 @@ impl fmt::Display for Members {
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match Membership::of(*self) {
+        match Membership::from_command(*self) {
             Some(members) => write!(f, "config {members}"),
             None => write!(f, "c{}#{}", self.client() + 1, self.serial()),
         }
@@ -155,44 +156,44 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn a_configuration_survives_as_a_command(members in membership()) {
+        fn configuration_round_trips_through_command_and_bytes(members in membership()) {
             let command = members.to_command().expect("it has voters");
-            prop_assert_eq!(Membership::of(command), Some(members));
-            prop_assert_eq!(members.to_bytes().and_then(|bytes| Membership::of_bytes(&bytes)), Some(members));
+            prop_assert_eq!(Membership::from_command(command), Some(members));
+            prop_assert_eq!(members.to_bytes().and_then(|bytes| Membership::from_bytes(&bytes)), Some(members));
         }
 
-        /// Two quorums of one configuration have a node in common, and the order of the halves is of no importance.
+        /// Any two quorums of a configuration share a node, and swapping the two voter sets changes nothing.
         #[test]
-        fn quorums_overlap(members in membership(), one: u64, other: u64) {
+        fn any_two_quorums_overlap(members in membership(), a: u64, b: u64) {
             let swapped = Membership { voters: members.outgoing, outgoing: members.voters, ..members };
             if members.is_joint() {
-                prop_assert_eq!(members.has_quorum(one), swapped.has_quorum(one));
+                prop_assert_eq!(members.has_quorum(a), swapped.has_quorum(a));
             }
-            prop_assert!(!(members.has_quorum(one) && members.has_quorum(other)) || one & other != 0);
+            prop_assert!(!(members.has_quorum(a) && members.has_quorum(b)) || a & b != 0);
         }
     }
 
     #[test]
-    fn a_client_does_not_ask_for_configurations() {
-        assert_eq!(Membership::of(Command::new(7, 3)), None);
+    fn client_commands_and_invalid_configurations_do_not_convert() {
+        assert_eq!(Membership::from_command(Command::new(7, 3)), None);
         assert_eq!(Membership::default().to_command(), None);
         assert_eq!(Membership { voters: 1 << 21, ..Membership::default() }.to_command(), None);
     }
 
     #[test]
-    fn both_halves_count_while_the_configuration_is_joint() {
+    fn joint_quorum_needs_both_majorities() {
         let members = Membership { voters: 0b11100, outgoing: 0b00111, learners: 0b100000 };
         assert!(members.has_quorum(0b01110));
         assert!(!members.has_quorum(0b111100), "one of the old voters is not enough");
-        assert_eq!(members.weaker_half(0b111100), 0b00111);
+        assert_eq!(members.set_without_majority(0b111100), 0b00111);
         assert_eq!(members.to_string(), "joint voters {n1, n2, n3} -> {n3, n4, n5}, learners {n6}");
         assert!(Membership::of_first(63).has_quorum(u64::MAX >> 1));
     }
 
     #[test]
-    fn sets_read_as_lists() {
-        assert_eq!(Members(0).to_string(), "{}");
-        assert_eq!(Members(0b101).to_string(), "{n1, n3}");
-        assert_eq!(Members(1 << 63).to_string(), "{n64}");
+    fn node_set_displays_as_list() {
+        assert_eq!(NodeList(0).to_string(), "{}");
+        assert_eq!(NodeList(0b101).to_string(), "{n1, n3}");
+        assert_eq!(NodeList(1 << 63).to_string(), "{n64}");
     }
 }

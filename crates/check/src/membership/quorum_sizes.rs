@@ -78,14 +78,14 @@ impl QuorumSizes {
     #[must_use]
     #[inline]
     pub fn elects(&self, members: Membership, nodes: u64) -> bool {
-        lacking_half(&self.election, members, nodes).is_none()
+        set_without_quorum(&self.election, members, nodes).is_none()
     }
 
     /// Returns true if an entry that is durable on this set of nodes may be committed.
     #[must_use]
     #[inline]
     pub fn commits(&self, members: Membership, nodes: u64) -> bool {
-        lacking_half(&self.commit, members, nodes).is_none()
+        set_without_quorum(&self.commit, members, nodes).is_none()
     }
 
     /// Returns true if this set of nodes can both elect a leader and commit.
@@ -95,29 +95,30 @@ impl QuorumSizes {
         self.elects(members, nodes) && self.commits(members, nodes)
     }
 
-    /// Returns true if no leader can be elected without one of `nodes`, by either half of a joint configuration.
+    /// Returns true if no leader can be elected without one of `nodes`, by either voter set of a joint
+    /// configuration.
     #[doc(hidden)]
     #[must_use]
     pub fn blocks_elections(&self, members: Membership, nodes: u64) -> bool {
-        let blocks = |half: u64| (half & !nodes).count_ones() < self.election(half.count_ones());
+        let blocks = |voters: u64| (voters & !nodes).count_ones() < self.election(voters.count_ones());
         blocks(members.voters) && blocks(members.outgoing)
     }
 
-    /// The half of a configuration in which these nodes cannot elect; the voters if there is none.
-    pub(crate) fn half_without_election(&self, members: Membership, nodes: u64) -> u64 {
-        lacking_half(&self.election, members, nodes).unwrap_or(members.voters)
+    /// The voter set in which these nodes lack an election quorum; the new voters if there is none.
+    pub(crate) fn set_without_election(&self, members: Membership, nodes: u64) -> u64 {
+        set_without_quorum(&self.election, members, nodes).unwrap_or(members.voters)
     }
 
-    /// The half of a configuration in which these nodes cannot commit; the voters if there is none.
-    pub(crate) fn half_without_commit(&self, members: Membership, nodes: u64) -> u64 {
-        lacking_half(&self.commit, members, nodes).unwrap_or(members.voters)
+    /// The voter set in which these nodes lack a commit quorum; the new voters if there is none.
+    pub(crate) fn set_without_commit(&self, members: Membership, nodes: u64) -> u64 {
+        set_without_quorum(&self.commit, members, nodes).unwrap_or(members.voters)
     }
 }
 
-/// The first half of a configuration in which `nodes` are too few.
+/// The first voter set of a configuration in which `nodes` are not a quorum.
 #[inline]
-fn lacking_half(sizes: &Table, members: Membership, nodes: u64) -> Option<u64> {
-    let lacks = |half: u64| (nodes & half).count_ones() < sizes[half.count_ones() as usize].into();
+fn set_without_quorum(sizes: &Table, members: Membership, nodes: u64) -> Option<u64> {
+    let lacks = |voters: u64| (nodes & voters).count_ones() < sizes[voters.count_ones() as usize].into();
     if lacks(members.voters) {
         Some(members.voters)
     } else {
@@ -142,10 +143,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_are_accepted_exactly_if_a_search_finds_no_disjoint_quorums() {
+    fn sizes_are_accepted_only_if_quorums_always_overlap() {
         for voters in 1..=6_u32 {
-            for (election, commit) in (1..=voters).flat_map(|one| (1..=voters).map(move |other| (one, other)))
-            {
+            for (election, commit) in (1..=voters).flat_map(|a| (1..=voters).map(move |b| (a, b))) {
                 let can_split =
                     (0..=voters).any(|side| side >= election && voters - side >= election.min(commit));
                 let sizes = QuorumSizes::default().with(voters, election, commit);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_default_is_a_majority_of_both_halves() {
+    fn default_quorum_is_majority_of_both_voter_sets() {
         let (sizes, members) =
             (QuorumSizes::default(), Membership { voters: 0b11110, outgoing: 0b111, learners: 0 });
         for nodes in 0..32 {
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_larger_election_quorum_is_blocked_by_fewer_nodes() {
+    fn larger_election_quorum_is_blocked_by_fewer_nodes() {
         let five = Membership::of_first(5);
         assert!(!QuorumSizes::default().blocks_elections(five, 0b11));
         assert!(QuorumSizes::default().with(5, 4, 2).unwrap().blocks_elections(five, 0b11));

@@ -1,7 +1,7 @@
 //! A table by term that stays small even if terms are huge: a sorted vector.
 //!
-//! Terms mostly arrive in rising order, so the row is mostly the last one. A system that reports a term of 2^63 costs
-//! one row, not a table of that size.
+//! Terms usually arrive in increasing order, so most lookups hit the last row. A system that reports a term
+//! of 2^63 costs one row, not a table of that size.
 
 use crate::types::Term;
 
@@ -32,10 +32,10 @@ impl<T> ByTerm<T> {
         Some(&self.0[row].1)
     }
 
-    /// The row of `term`. If there is none, it is created with `make`.
-    pub(crate) fn get_or_insert_with(&mut self, term: Term, make: impl FnOnce() -> T) -> &mut T {
+    /// The row of `term`. If there is none, it is created with `default`.
+    pub(crate) fn get_or_insert_with(&mut self, term: Term, default: impl FnOnce() -> T) -> &mut T {
         let row = self.position(term).unwrap_or_else(|row| {
-            self.0.insert(row, (term, make()));
+            self.0.insert(row, (term, default()));
             row
         });
         &mut self.0[row].1
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_stay_sorted_whatever_the_order_of_arrival() {
+    fn rows_stay_sorted_for_any_insertion_order() {
         let mut table = ByTerm::default();
         for term in [5, 1 << 62, 2, 9, 5] {
             table.get_or_insert_with(term, || term * 2);
@@ -80,6 +80,6 @@ mod tests {
         assert_eq!(table.below(5), Some(&(2, 4)));
         assert_eq!(table.below(6), Some(&(5, 10)));
         assert_eq!(table.below(2), None);
-        assert_eq!(table.at_least_mut(6).map(|v| *v).collect::<Vec<_>>(), [18, 1 << 63]);
+        assert_eq!(table.at_least_mut(6).map(|value| *value).collect::<Vec<_>>(), [18, 1 << 63]);
     }
 }

@@ -1,30 +1,30 @@
-//! The log of one node as ids: the log in memory as of the last observation, and the log on disk.
+//! One node's log as prefix ids: the in-memory log as of the last observation, and the durable log.
 //!
 //! The checkers need both to answer two questions: is an acknowledged entry durable, and did a node recover the log
 //! that it had? The part that both logs have in common is stored once, so a restart reads only the entries that were
 //! not synced and never the whole log again.
 
 use crate::observe::{Observation, Observe};
-use crate::state::prefix_ids::{Id, Prefixes, extended};
+use crate::state::prefix_ids::{PrefixId, PrefixIds, extend_id};
 use crate::types::{Entry, Index, Term};
 use std::collections::VecDeque;
 
-/// The largest change of a log between two observations, in entries. The checks do not follow a larger change, because
-/// a wrong number must not allocate gigabytes.
-pub(crate) const LONGEST_CHANGE: u64 = 1 << 22;
+/// The max number of entries that may change between two observations. A larger change is not read, because
+/// a bogus index must not allocate gigabytes.
+pub(crate) const MAX_CHANGE_LEN: u64 = 1 << 22;
 
 /// How a log in memory really changed between two observations, whatever the replica reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Change {
+pub(crate) struct LogChange {
     /// The first index that was added, replaced or removed.
     pub(crate) from: Index,
     /// The index of the last entry before the change.
     pub(crate) last_before: Index,
 }
 
-impl Change {
+impl LogChange {
     /// Returns true if entries were removed or replaced.
-    pub(crate) fn removed(self) -> bool {
+    pub(crate) fn removes_entries(self) -> bool {
         self.from <= self.last_before
     }
 }
@@ -33,63 +33,63 @@ impl Change {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
     /// The log in memory as of the last observation. After a crash: as of the last observation before the crash.
-    pub(crate) memory: Prefixes,
+    pub(crate) memory: PrefixIds,
     /// Memory and disk hold the same entries up to this index, and each of them was observed in memory.
-    agreed: Index,
+    common_index: Index,
     /// The ids of the entries that the disk holds after `agreed`.
-    apart: VecDeque<Id>,
+    disk_only: VecDeque<PrefixId>,
     /// The snapshot in memory at the last observation: the last index that it covers, and the term of that entry.
-    covered: (Index, Term),
+    snapshot: (Index, Term),
 }
 
 impl Log {
     /// Removes all entries and keeps the allocations.
     pub(crate) fn clear(&mut self) {
-        self.memory.keep(0);
-        self.apart.clear();
-        (self.agreed, self.covered) = (0, (0, 0));
+        self.memory.truncate(0);
+        self.disk_only.clear();
+        (self.common_index, self.snapshot) = (0, (0, 0));
     }
 
     /// The index of the last durable entry.
     #[inline]
     pub(crate) fn last_durable(&self) -> Index {
-        self.agreed + self.apart.len() as Index
+        self.common_index + self.disk_only.len() as Index
     }
 
-    /// The id of the durable log up to `index`; `None` after its end.
+    /// The id of the durable log up to `index`; `NotLinearizable` after its end.
     #[inline]
-    pub(crate) fn durable(&self, index: Index) -> Option<Id> {
-        match index.checked_sub(self.agreed + 1) {
+    pub(crate) fn durable(&self, index: Index) -> Option<PrefixId> {
+        match index.checked_sub(self.common_index + 1) {
             None => self.memory.id(index),
-            Some(place) => self.apart.get(usize::try_from(place).ok()?).copied(),
+            Some(offset) => self.disk_only.get(usize::try_from(offset).ok()?).copied(),
         }
     }
 
-    /// The disk's log from index `from` on is now `entries`. Returns true if durable entries were replaced or removed.
+    /// Replaces the durable log from index `from` on. Returns true if durable entries were replaced or removed.
     ///
     /// Entries that would leave a gap in the log change nothing.
     #[inline]
-    pub(crate) fn became_durable(&mut self, from: Index, entries: &[Entry]) -> bool {
+    pub(crate) fn write_durable(&mut self, from: Index, entries: &[Entry]) -> bool {
         let last_before = self.last_durable();
         if from == 0 || from > last_before + 1 {
             return false;
         }
-        self.agreed = self.agreed.min(from - 1);
-        self.apart.truncate((from - 1 - self.agreed) as usize);
+        self.common_index = self.common_index.min(from - 1);
+        self.disk_only.truncate((from - 1 - self.common_index) as usize);
         let mut id = self.durable(from - 1).expect("the disk reaches up to there");
         for &entry in entries {
-            id = extended(id, entry);
-            if self.apart.is_empty() && self.memory.id(self.agreed + 1) == Some(id) {
-                self.agreed += 1;
+            id = extend_id(id, entry);
+            if self.disk_only.is_empty() && self.memory.id(self.common_index + 1) == Some(id) {
+                self.common_index += 1;
             } else {
-                self.apart.push_back(id);
+                self.disk_only.push_back(id);
             }
         }
         from <= last_before
     }
 
     /// Returns true if the disk's log ends at `last` after `suffix` is written. False if `suffix` would leave a gap.
-    pub(crate) fn becomes(&self, suffix: Option<(Index, &[Entry])>, last: Index) -> bool {
+    pub(crate) fn ends_at_after_write(&self, suffix: Option<(Index, &[Entry])>, last: Index) -> bool {
         match suffix {
             None => self.last_durable() == last,
             Some((from, entries)) => {
@@ -98,56 +98,57 @@ impl Log {
         }
     }
 
-    /// The node starts again: its memory is what the disk holds. The ids up to `agreed` and up to the snapshot are
-    /// taken from the disk; later entries are read from the replica again.
-    pub(crate) fn recover(&mut self, covered: (Index, Term)) {
-        self.memory.keep(self.agreed);
-        while self.agreed < covered.0
-            && let Some(id) = self.apart.pop_front()
+    /// Resets the in-memory log to the durable log after a restart. The ids up to `agreed` and up to the snapshot
+    /// come from the disk; later entries are read from the replica again.
+    pub(crate) fn recover(&mut self, snapshot: (Index, Term)) {
+        self.memory.truncate(self.common_index);
+        while self.common_index < snapshot.0
+            && let Some(id) = self.disk_only.pop_front()
         {
             self.memory.extend([id]);
-            self.agreed += 1;
+            self.common_index += 1;
         }
-        self.covered = covered;
+        self.snapshot = snapshot;
     }
 
-    /// Records the snapshot in memory. Returns true if it is not the one of the last observation.
-    pub(crate) fn is_covered_anew(&mut self, covered: (Index, Term)) -> bool {
-        std::mem::replace(&mut self.covered, covered) != covered
+    /// Records the in-memory snapshot. Returns true if it changed since the last observation.
+    pub(crate) fn update_snapshot(&mut self, snapshot: (Index, Term)) -> bool {
+        std::mem::replace(&mut self.snapshot, snapshot) != snapshot
     }
 
-    /// The log in memory after `from` is now the one with these ids. Both the old and the new log contain `from`.
-    pub(crate) fn memory_becomes(&mut self, from: Index, ids: &[Id]) {
-        self.part(from);
-        self.memory.keep(from);
+    /// Replaces the in-memory log after `from` with these ids. Both the old and the new log contain `from`.
+    pub(crate) fn replace_memory(&mut self, from: Index, ids: &[PrefixId]) {
+        self.split_after(from);
+        self.memory.truncate(from);
         self.memory.extend(ids.iter().copied());
-        self.meet();
+        self.merge_common();
     }
 
-    /// The disk's log is now the log in memory up to `from`, followed by these ids, which differ from the memory.
-    pub(crate) fn disk_becomes(&mut self, from: Index, ids: &[Id]) {
-        self.agreed = from;
-        self.apart.clear();
-        self.apart.extend(ids);
+    /// Sets the durable log to the in-memory log up to `from`, followed by these ids, which differ from memory.
+    pub(crate) fn replace_disk(&mut self, from: Index, ids: &[PrefixId]) {
+        self.common_index = from;
+        self.disk_only.clear();
+        self.disk_only.extend(ids);
     }
 
     /// Reads the changed part of a replica's log, from `from` to `last`. `from` is at most one past the end of the
     /// known log.
     ///
-    /// `each` is called for every index from the first real difference on, with the entry and its id.
-    pub(crate) fn follow(
+    /// `on_entry` is called for every index from the first real difference on, with the entry and its id.
+    pub(crate) fn read_changes(
         &mut self,
         replica: &(impl Observe + ?Sized),
         from: Index,
         last: Index,
-        mut each: impl FnMut(Index, Entry, Id),
-    ) -> Option<Change> {
-        let covered = replica.snapshot().0;
-        self.stand_in(covered.min(last));
+        mut on_entry: impl FnMut(Index, Entry, PrefixId),
+    ) -> Option<LogChange> {
+        let snapshot_index = replica.snapshot().0;
+        self.pad_to(snapshot_index.min(last));
         let last_before = self.memory.last_index();
-        let mut index = from.max(covered.saturating_add(1));
+        let mut index = from.max(snapshot_index.saturating_add(1));
+        // A replica may report too low an index, so skip the entries that did not really change.
         while index <= last.min(last_before) {
-            let id = self.memory.after(index - 1, replica.entry(index));
+            let id = self.memory.id_after(index - 1, replica.entry(index));
             if Some(id) != self.memory.id(index) {
                 break;
             }
@@ -156,65 +157,66 @@ impl Log {
         if index > last && last == last_before {
             return None;
         }
-        let change = Change { from: index, last_before };
-        self.part(index - 1);
-        self.memory.keep(index - 1);
+        let change = LogChange { from: index, last_before };
+        self.split_after(index - 1);
+        self.memory.truncate(index - 1);
         while index <= last {
             let entry = replica.entry(index);
-            each(index, entry, self.memory.push(entry));
+            on_entry(index, entry, self.memory.push(entry));
             index += 1;
         }
-        self.meet();
+        self.merge_common();
         Some(change)
     }
 
-    /// The index from which the log must be read after this observation, and whether the reported change can be true.
-    pub(crate) fn claim(&self, look: &Observation) -> Claim {
+    /// Validates the change that an observation reports, and returns the index from which to read the log.
+    pub(crate) fn reported_change(&self, state: &Observation) -> ReportedChange {
         let last = self.memory.last_index();
-        let unsaid = last.min(look.last_index) + 1;
-        let said = look.changed_from.unwrap_or(Index::MAX).max(1);
-        Claim {
-            from: said.min(unsaid),
-            honest: said <= unsaid || look.last_index == last,
-            believable: look.last_index.saturating_sub(said.min(unsaid)) < LONGEST_CHANGE,
+        let implied_from = last.min(state.last_index) + 1;
+        let reported_from = state.changed_from.unwrap_or(Index::MAX).max(1);
+        ReportedChange {
+            from: reported_from.min(implied_from),
+            is_consistent: reported_from <= implied_from || state.last_index == last,
+            is_plausible: state.last_index.saturating_sub(reported_from.min(implied_from)) < MAX_CHANGE_LEN,
         }
     }
 
-    /// Fills the log up to `last` with entries that no other log has. This is needed if a replica has a snapshot and
-    /// the checks do not know which log it covers.
-    fn stand_in(&mut self, last: Index) {
+    /// Pads the log up to `last` with placeholder entries that no other log has. This is needed if a replica has
+    /// a snapshot of an unknown log.
+    fn pad_to(&mut self, last: Index) {
         while self.memory.last_index() < last {
             self.memory.push(Entry { term: 0, command: None });
         }
     }
 
-    /// Call before memory changes after `last`: copies the ids that only the disk will hold from then on.
-    fn part(&mut self, last: Index) {
-        while self.agreed > last {
-            self.apart
-                .push_front(self.memory.id(self.agreed).expect("memory reaches up to where both agree"));
-            self.agreed -= 1;
+    /// Copies the shared ids after `last` to the disk-only part. Call this before the in-memory log changes there.
+    fn split_after(&mut self, last: Index) {
+        while self.common_index > last {
+            self.disk_only.push_front(
+                self.memory.id(self.common_index).expect("memory reaches up to where both agree"),
+            );
+            self.common_index -= 1;
         }
     }
 
-    /// Call after memory has changed: the disk may hold the same entries again.
-    fn meet(&mut self) {
-        while self.apart.front().is_some_and(|id| self.memory.id(self.agreed + 1) == Some(*id)) {
-            self.apart.pop_front();
-            self.agreed += 1;
+    /// Extends the shared prefix over entries that memory and disk have in common. Call this after memory changes.
+    fn merge_common(&mut self) {
+        while self.disk_only.front().is_some_and(|id| self.memory.id(self.common_index + 1) == Some(*id)) {
+            self.disk_only.pop_front();
+            self.common_index += 1;
         }
     }
 }
 
 /// The reported change of a log, compared with the length of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Claim {
+pub(crate) struct ReportedChange {
     /// The lowest index that must be read.
     pub(crate) from: Index,
     /// False if the length of the log proves a change below the reported index.
-    pub(crate) honest: bool,
-    /// False if the change is too large to be followed.
-    pub(crate) believable: bool,
+    pub(crate) is_consistent: bool,
+    /// False if the change is too large to be read.
+    pub(crate) is_plausible: bool,
 }
 
 #[cfg(test)]
@@ -225,33 +227,33 @@ mod tests {
 
     /// A log that is stored in full, and the number of its entries that a snapshot covers.
     #[derive(Clone, Debug, Default)]
-    struct Plain {
+    struct FullLog {
         log: Vec<Entry>,
-        covered: usize,
+        compacted: usize,
     }
 
-    impl Observe for Plain {
+    impl Observe for FullLog {
         fn look(&self) -> Observation {
             unreachable!("the log is told what has changed")
         }
 
         fn entry(&self, index: Index) -> Entry {
-            assert!(index as usize > self.covered, "nobody has [{index}] any more");
+            assert!(index as usize > self.compacted, "nobody has [{index}] any more");
             self.log[index as usize - 1]
         }
 
         fn snapshot(&self) -> (Index, Term) {
-            (self.covered as Index, self.covered.checked_sub(1).map_or(0, |last| self.log[last].term))
+            (self.compacted as Index, self.compacted.checked_sub(1).map_or(0, |last| self.log[last].term))
         }
 
         fn seen(&mut self) {}
     }
 
-    impl Plain {
+    impl FullLog {
         /// Replaces the log after `from`, but no entries that a snapshot covers. Returns the index after which it
         /// changed.
         fn replace(&mut self, from: usize, terms: &[u64]) -> usize {
-            let keep = from.min(self.log.len()).max(self.covered);
+            let keep = from.min(self.log.len()).max(self.compacted);
             self.log.truncate(keep);
             self.log.extend(entries(terms));
             keep
@@ -260,7 +262,7 @@ mod tests {
         /// Replaces the whole log by a snapshot of another log, followed by the entries of `tail`.
         fn install(&mut self, terms: &[u64], tail: &[u64]) {
             self.log = entries(terms).chain(entries(tail)).collect();
-            self.covered = terms.len();
+            self.compacted = terms.len();
         }
     }
 
@@ -268,18 +270,18 @@ mod tests {
         terms.iter().map(|&term| Entry { term, command: None })
     }
 
-    fn ids(log: &[Entry]) -> Prefixes {
-        let mut prefixes = Prefixes::default();
+    fn ids(log: &[Entry]) -> PrefixIds {
+        let mut prefixes = PrefixIds::default();
         for entry in log {
             prefixes.push(*entry);
         }
         prefixes
     }
 
-    /// What can happen to a node: its log in memory or on disk changes from an index on, a snapshot replaces some of
-    /// its own entries or the whole log, or the node restarts with what its disk holds.
+    /// A log event: the in-memory or durable log changes from an index on, a snapshot replaces a prefix or the
+    /// whole log, or the node restarts from its disk.
     #[derive(Clone, Debug)]
-    enum Happens {
+    enum LogEvent {
         Memory(usize, Vec<u64>),
         Disk(usize, Vec<u64>),
         Synced(usize),
@@ -289,54 +291,56 @@ mod tests {
         Restart,
     }
 
-    fn happens() -> impl Strategy<Value = Happens> {
+    fn log_event() -> impl Strategy<Value = LogEvent> {
         let terms = || prop::collection::vec(1..3_u64, 0..5);
         prop_oneof![
-            3 => (0..9_usize, terms()).prop_map(|(from, terms)| Happens::Memory(from, terms)),
-            1 => (0..9_usize, terms()).prop_map(|(from, terms)| Happens::Disk(from, terms)),
-            3 => (0..9_usize).prop_map(Happens::Synced),
-            1 => (0..9_usize).prop_map(Happens::Compacted),
-            1 => (terms(), terms()).prop_map(|(terms, tail)| Happens::Snapshot(terms, tail)),
-            1 => (terms(), terms()).prop_map(|(terms, tail)| Happens::Installed(terms, tail)),
-            1 => Just(Happens::Restart),
+            3 => (0..9_usize, terms()).prop_map(|(from, terms)| LogEvent::Memory(from, terms)),
+            1 => (0..9_usize, terms()).prop_map(|(from, terms)| LogEvent::Disk(from, terms)),
+            3 => (0..9_usize).prop_map(LogEvent::Synced),
+            1 => (0..9_usize).prop_map(LogEvent::Compacted),
+            1 => (terms(), terms()).prop_map(|(terms, tail)| LogEvent::Snapshot(terms, tail)),
+            1 => (terms(), terms()).prop_map(|(terms, tail)| LogEvent::Installed(terms, tail)),
+            1 => Just(LogEvent::Restart),
         ]
     }
 
-    /// The two logs of a node: once in a [`Log`], and once in full.
+    /// A [`Log`] under test, and full copies of the in-memory and durable logs as the reference.
     #[derive(Debug, Default)]
-    struct Both {
+    struct Fixture {
         log: Log,
-        memory: Plain,
-        disk: Plain,
+        memory: FullLog,
+        disk: FullLog,
     }
 
-    impl Both {
-        /// Applies one event to both. Returns the index from which on the log in memory must be read.
-        fn meets(&mut self, one: Happens) -> usize {
+    impl Fixture {
+        /// Applies an event to the log and the reference. Returns the index from which to read the in-memory log.
+        fn apply(&mut self, event: LogEvent) -> usize {
             let Self { log, memory, disk } = self;
-            match one {
-                Happens::Memory(from, terms) => return memory.replace(from, &terms) + 1,
-                Happens::Disk(from, terms) => {
+            match event {
+                LogEvent::Memory(from, terms) => return memory.replace(from, &terms) + 1,
+                LogEvent::Disk(from, terms) => {
                     let from = disk.replace(from, &terms);
-                    log.became_durable(from as Index + 1, &disk.log[from..]);
+                    log.write_durable(from as Index + 1, &disk.log[from..]);
                 }
-                Happens::Synced(from) => {
-                    let from = from.min(disk.log.len()).min(memory.log.len()).max(disk.covered);
+                LogEvent::Synced(from) => {
+                    let from = from.min(disk.log.len()).min(memory.log.len()).max(disk.compacted);
                     let rest = memory.log.get(from..).unwrap_or_default();
                     disk.log.truncate(from);
                     disk.log.extend_from_slice(rest);
-                    log.became_durable(from as Index + 1, rest);
+                    log.write_durable(from as Index + 1, rest);
                 }
-                Happens::Compacted(last) => memory.covered = last.min(memory.log.len()).max(memory.covered),
-                Happens::Snapshot(terms, tail) => self.disk_has_snapshot(&terms, &tail),
-                Happens::Installed(terms, tail) => {
-                    let named = ids(&entries(&terms).collect::<Vec<_>>());
-                    let from = log.memory.common(&named, named.last_index());
-                    log.memory_becomes(from, named.between(from, named.last_index()));
+                LogEvent::Compacted(last) => {
+                    memory.compacted = last.min(memory.log.len()).max(memory.compacted)
+                }
+                LogEvent::Snapshot(terms, tail) => self.write_snapshot(&terms, &tail),
+                LogEvent::Installed(terms, tail) => {
+                    let snapshot_ids = ids(&entries(&terms).collect::<Vec<_>>());
+                    let from = log.memory.common_index(&snapshot_ids, snapshot_ids.last_index());
+                    log.replace_memory(from, snapshot_ids.between(from, snapshot_ids.last_index()));
                     memory.install(&terms, &tail);
-                    return memory.covered + 1;
+                    return memory.compacted + 1;
                 }
-                Happens::Restart => {
+                LogEvent::Restart => {
                     memory.clone_from(disk);
                     log.recover(disk.snapshot());
                     return log.memory.last_index() as usize + 1;
@@ -346,12 +350,12 @@ mod tests {
         }
 
         /// Puts a snapshot on the disk in the way the checks do.
-        fn disk_has_snapshot(&mut self, terms: &[u64], tail: &[u64]) {
-            let named = ids(&entries(terms).collect::<Vec<_>>());
-            let from = self.log.memory.common(&named, named.last_index());
-            self.log.disk_becomes(from, named.between(from, named.last_index()));
+        fn write_snapshot(&mut self, terms: &[u64], tail: &[u64]) {
+            let snapshot_ids = ids(&entries(terms).collect::<Vec<_>>());
+            let from = self.log.memory.common_index(&snapshot_ids, snapshot_ids.last_index());
+            self.log.replace_disk(from, snapshot_ids.between(from, snapshot_ids.last_index()));
             self.disk.install(terms, tail);
-            self.log.became_durable(named.last_index() + 1, &self.disk.log[terms.len()..]);
+            self.log.write_durable(snapshot_ids.last_index() + 1, &self.disk.log[terms.len()..]);
         }
     }
 
@@ -362,20 +366,20 @@ mod tests {
 
         /// A [`Log`] gives the same answers as two complete logs, and it never reads an entry that a snapshot covers.
         #[test]
-        fn what_is_kept_once_is_known_twice(story in prop::collection::vec(happens(), 1..40)) {
-            let mut both = Both::default();
-            for one in story {
-                let changed = both.meets(one);
-                let Both { log, memory, disk } = &mut both;
-                let anew = log.covered != memory.snapshot();
-                prop_assert_eq!(log.is_covered_anew(memory.snapshot()), anew);
-                prop_assert!(!log.is_covered_anew(memory.snapshot()), "it is taken note of");
-                log.follow(&*memory, changed as Index, memory.log.len() as Index, |_, _, _| ());
+        fn shared_prefix_log_matches_separate_memory_and_disk_logs(events in prop::collection::vec(log_event(), 1..40)) {
+            let mut fixture = Fixture::default();
+            for event in events {
+                let changed_from = fixture.apply(event);
+                let Fixture { log, memory, disk } = &mut fixture;
+                let snapshot_changed = log.snapshot != memory.snapshot();
+                prop_assert_eq!(log.update_snapshot(memory.snapshot()), snapshot_changed);
+                prop_assert!(!log.update_snapshot(memory.snapshot()), "it is taken note of");
+                log.read_changes(&*memory, changed_from as Index, memory.log.len() as Index, |_, _, _| ());
                 let (in_memory, on_disk) = (ids(&memory.log), ids(&disk.log));
                 prop_assert_eq!(log.memory.last_index(), in_memory.last_index());
                 prop_assert_eq!(log.last_durable(), on_disk.last_index());
                 let common = memory.log.iter().zip(&disk.log).take_while(|(a, b)| a == b).count();
-                prop_assert_eq!(log.agreed, common as Index);
+                prop_assert_eq!(log.common_index, common as Index);
                 for index in 0..=12 {
                     prop_assert_eq!(log.memory.id(index), in_memory.id(index), "memory at {}", index);
                     prop_assert_eq!(log.durable(index), on_disk.id(index), "disk at {}", index);

@@ -42,11 +42,11 @@ impl Model {
     #[inline]
     pub(crate) fn as_of(&self, key: u32, index: Index) -> Version {
         let versions = self.keys.get(&key).map_or(&[][..], Vec::as_slice);
-        let known = match versions.last() {
+        let count = match versions.last() {
             Some(last) if last.index <= index => versions.len(),
             Some(_) | None => versions.partition_point(|version| version.index <= index),
         };
-        known.checked_sub(1).map_or(Version { index: 0, value: 0 }, |row| versions[row])
+        count.checked_sub(1).map_or(Version { index: 0, value: 0 }, |row| versions[row])
     }
 }
 
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_version_stays_readable() {
+    fn model_returns_value_as_of_any_index() {
         let mut model = Model::default();
         assert_eq!(model.apply(3, Operation::Put { key: 7, value: 30 }), 0);
         assert_eq!(model.apply(5, Operation::CompareAndSet { key: 7, expected: 1, value: 9 }), 30);

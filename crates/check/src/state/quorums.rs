@@ -1,176 +1,184 @@
-//! Which configuration decides whether some nodes are a quorum.
+//! Decides which configuration to use when checking whether a set of nodes is a quorum.
 //!
-//! Nodes may hold different configurations while the cluster changes its members. What a node decides is judged by the
-//! configuration that is in force there (§6). In a cluster that never changes, this is always the same one.
+//! Nodes may have different configurations during a membership change. A node's decision is checked against
+//! its own active configuration (§6). Without membership changes, there is only one.
 
 use crate::membership::{Membership, QuorumSizes};
 use crate::types::{Index, NodeId};
 
-/// The configurations that are in force.
+/// The active and committed configurations of the cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quorums {
-    /// Whether the members of the cluster may change.
-    pub(crate) change: bool,
+    /// Whether membership changes are enabled.
+    pub(crate) is_dynamic: bool,
     pub(crate) sizes: QuorumSizes,
     /// The configuration in which the last commit was counted.
-    latest: Membership,
-    /// The last configuration in the committed log. If later ones are lost, it decides again.
-    settled: Membership,
+    last_counted: Membership,
+    /// The last configuration in the committed log. It becomes active again if later ones are lost.
+    committed: Membership,
     /// The committed configuration before `settled`.
     previous: Membership,
     /// For each node, the configuration at the last observation, and the one before the step.
-    in_force: Vec<[Membership; 2]>,
-    /// The configurations that were seen in a log, with their indexes, in a cluster whose members may change. Those before the
-    /// last two committed ones are gone.
+    active: Vec<[Membership; 2]>,
+    /// The configurations seen in any log, with their indexes, if membership changes are enabled. Those before
+    /// the last two committed ones are dropped.
     known: Vec<(Index, Membership)>,
-    /// Where the last two committed configurations are in the log, the later one first.
-    settled_at: [Index; 2],
-    /// The configuration that the cluster began with, if it may change.
-    pub(crate) founders: Membership,
+    /// The log indexes of the last two committed configurations, the later one first.
+    committed_indexes: [Index; 2],
+    /// The initial configuration, if membership changes are enabled.
+    pub(crate) initial: Membership,
 }
 
 impl Quorums {
-    /// All nodes vote, and this never changes.
+    /// Resets to a fixed configuration in which all nodes vote.
     pub(crate) fn reset(&mut self, nodes: u32) {
-        (self.change, self.sizes) = (false, QuorumSizes::default());
-        self.latest = Membership::of_first(nodes);
-        (self.settled, self.previous) = (self.latest, Membership::default());
-        self.in_force.clear();
-        self.in_force.resize(nodes as usize, [self.latest; 2]);
+        (self.is_dynamic, self.sizes) = (false, QuorumSizes::default());
+        self.last_counted = Membership::of_first(nodes);
+        (self.committed, self.previous) = (self.last_counted, Membership::default());
+        self.active.clear();
+        self.active.resize(nodes as usize, [self.last_counted; 2]);
         self.known.clear();
-        self.settled_at = [0; 2];
+        self.committed_indexes = [0; 2];
     }
 
-    /// The cluster begins with these members, and may change them. All other nodes know nobody.
-    pub(crate) fn begin_with(&mut self, founders: Membership) {
-        (self.change, self.latest, self.settled) = (true, founders, founders);
-        self.known.push((0, founders));
-        self.founders = founders;
-        for (node, in_force) in (0..).map(NodeId).zip(&mut self.in_force) {
-            let is_member = founders.everybody() & node.bit() != 0;
-            *in_force = [if is_member { founders } else { Membership::default() }; 2];
+    /// Enables membership changes from this initial configuration. Non-members start with an empty one.
+    pub(crate) fn set_initial(&mut self, initial: Membership) {
+        (self.is_dynamic, self.last_counted, self.committed) = (true, initial, initial);
+        self.known.push((0, initial));
+        self.initial = initial;
+        for (node, active) in (0..).map(NodeId).zip(&mut self.active) {
+            let is_member = initial.all_nodes() & node.bit() != 0;
+            *active = [if is_member { initial } else { Membership::default() }; 2];
         }
     }
 
-    /// Nodes may count by this configuration in a log from now on.
-    pub(crate) fn learn(&mut self, index: Index, members: Membership) {
-        if index >= self.settled_at[1] && !self.known.contains(&(index, members)) {
+    /// Records a configuration entry, which nodes may use for counting quorums from then on.
+    pub(crate) fn record(&mut self, index: Index, members: Membership) {
+        if index >= self.committed_indexes[1] && !self.known.contains(&(index, members)) {
             self.known.push((index, members));
         }
     }
 
-    /// A node whose log ends at `last_index` uses this configuration, which may have no entry.
-    pub(crate) fn learn_used(&mut self, last_index: Index, members: Membership) {
+    /// Records a configuration that is used by a node whose log ends at `last_index`. It may have no entry.
+    pub(crate) fn record_used(&mut self, last_index: Index, members: Membership) {
         if self.known.iter().all(|known| known.1 != members) {
-            self.learn(last_index, members);
+            self.record(last_index, members);
         }
     }
 
-    /// This configuration is committed.
-    pub(crate) fn settle(&mut self, index: Index, members: Membership) {
-        (self.previous, self.settled) = (self.settled, members);
-        self.settled_at = [index, self.settled_at[0]];
-        let from = self.settled_at[1];
+    /// Records a committed configuration.
+    pub(crate) fn record_committed(&mut self, index: Index, members: Membership) {
+        (self.previous, self.committed) = (self.committed, members);
+        self.committed_indexes = [index, self.committed_indexes[0]];
+        let from = self.committed_indexes[1];
         self.known.retain(|known| known.0 >= from);
     }
 
-    /// The node was observed with this configuration. Returns the one before.
-    pub(crate) fn observed(&mut self, node: NodeId, now: Membership) -> Membership {
-        let in_force = &mut self.in_force[node.slot()];
-        *in_force = [now, in_force[0]];
-        in_force[1]
+    /// Records a node's observed configuration, and returns its previous one.
+    pub(crate) fn observe(&mut self, node: NodeId, current: Membership) -> Membership {
+        let active = &mut self.active[node.slot()];
+        *active = [current, active[0]];
+        active[1]
     }
 
     /// Returns true if these votes elect the node.
     #[inline]
-    pub(crate) fn elect(&self, node: NodeId, votes: u64) -> bool {
-        self.in_force[node.slot()].iter().any(|members| self.sizes.elects(*members, votes))
+    pub(crate) fn elects(&self, node: NodeId, votes: u64) -> bool {
+        // The step of the election may also have changed the configuration, so either one counts.
+        self.active[node.slot()].iter().any(|members| self.sizes.elects(*members, votes))
     }
 
     /// The node's configurations after and before its last observed step.
     pub(crate) fn around_step(&self, node: NodeId) -> [Membership; 2] {
-        self.in_force[node.slot()]
+        self.active[node.slot()]
     }
 
-    /// The configuration that is in force at the node.
-    pub(crate) fn of(&self, node: NodeId) -> Membership {
-        self.in_force[node.slot()][0]
+    /// The node's active configuration.
+    pub(crate) fn config_of(&self, node: NodeId) -> Membership {
+        self.active[node.slot()][0]
     }
 
-    /// Returns true if what these nodes hold is committed, according to the node that says so. Later losses are judged by
-    /// the same configuration.
+    /// Returns true if `holders` are a commit quorum for the node that reports the commit. Later losses are
+    /// checked against the same configuration.
     #[inline]
-    pub(crate) fn commit(&mut self, node: NodeId, leads: bool, holders: u64) -> bool {
-        if self.change { self.finds(node, leads, holders) } else { self.sizes.commits(self.latest, holders) }
+    pub(crate) fn count_commit(&mut self, node: NodeId, is_leader: bool, holders: u64) -> bool {
+        if self.is_dynamic {
+            self.find_commit_config(node, is_leader, holders)
+        } else {
+            self.sizes.commits(self.last_counted, holders)
+        }
     }
 
-    /// A leader counts by its own configuration. If a follower is the first to show a commit, its leader has counted, and
-    /// nobody has seen by which configuration. The leader may be in the middle of a step, or have crashed in it.
+    /// Looks for a configuration in which `holders` are a commit quorum. A leader must use its own. If a follower
+    /// is the first to report a commit, the leader's configuration is unknown: the leader may be in the middle
+    /// of that step, or have crashed in it.
     ///
     /// The last configuration among the committed entries also counts: a leader may decide a commit, append a
     /// change, and only then publish the commit index.
     #[inline(never)]
-    fn finds(&mut self, node: NodeId, leads: bool, holders: u64) -> bool {
+    fn find_commit_config(&mut self, node: NodeId, is_leader: bool, holders: u64) -> bool {
         let others = self
             .known
             .iter()
             .rev()
             .map(|known| &known.1)
-            .chain(self.in_force.iter().flatten())
-            .filter(|_| !leads);
-        let mut all = self.in_force[node.slot()].iter().chain(others).chain([&self.settled]);
-        let counted = all.find(|members| self.sizes.commits(**members, holders)).copied();
-        self.latest = counted.unwrap_or(self.latest);
+            .chain(self.active.iter().flatten())
+            .filter(|_| !is_leader);
+        let mut candidates = self.active[node.slot()].iter().chain(others).chain([&self.committed]);
+        let counted = candidates.find(|members| self.sizes.commits(**members, holders)).copied();
+        self.last_counted = counted.unwrap_or(self.last_counted);
         counted.is_some()
     }
 
-    /// Returns true if a sole voter commits a direct change at `index`, and every new quorum includes
-    /// it. Later losses are judged by the old configuration.
+    /// Returns true if a sole voter commits a direct change at `index`, and every new quorum includes it. Later
+    /// losses are checked against the old configuration.
     #[cold]
-    pub(crate) fn commit_alone(&mut self, node: NodeId, index: Index, holders: u64) -> bool {
-        let is_safe = index == self.settled_at[0]
+    pub(crate) fn count_sole_voter_commit(&mut self, node: NodeId, index: Index, holders: u64) -> bool {
+        let is_safe = index == self.committed_indexes[0]
             && self.previous.voters | self.previous.outgoing == node.bit()
-            && self.settled.outgoing == 0
+            && self.committed.outgoing == 0
             && holders & node.bit() != 0
-            && !self.sizes.elects(self.settled, !node.bit());
+            && !self.sizes.elects(self.committed, !node.bit());
         if is_safe {
-            self.latest = self.previous;
+            self.last_counted = self.previous;
         }
         is_safe
     }
 
-    /// Returns true if what these nodes hold is still durable, after it was committed.
+    /// Returns true if a committed entry that these nodes hold is still durable on a quorum.
     #[inline]
-    pub(crate) fn keep(&self, holders: u64) -> bool {
-        self.sizes.commits(self.latest, holders)
-            || self.change
-                && (self.sizes.commits(self.settled, holders)
-                    || self.sizes.commits(self.latest, holders | !self.settled.everybody()))
+    pub(crate) fn is_still_durable(&self, holders: u64) -> bool {
+        self.sizes.commits(self.last_counted, holders)
+            || self.is_dynamic
+                && (self.sizes.commits(self.committed, holders)
+                    // Nodes that have been removed need not keep their entries.
+                    || self.sizes.commits(self.last_counted, holders | !self.committed.all_nodes()))
     }
 
     /// Returns true if these nodes are a quorum in any configuration so far.
     #[inline]
-    pub(crate) fn any(&self, nodes: u64) -> bool {
-        self.keep(nodes) || self.known.iter().any(|(_, members)| self.sizes.commits(*members, nodes))
+    pub(crate) fn is_any_quorum(&self, nodes: u64) -> bool {
+        self.is_still_durable(nodes)
+            || self.known.iter().any(|(_, members)| self.sizes.commits(*members, nodes))
     }
 
     /// Returns true if these nodes are a quorum in a configuration that some node uses, or used before its last step.
-    pub(crate) fn any_in_force(&self, nodes: u64) -> bool {
-        self.in_force.iter().flatten().any(|members| self.sizes.commits(*members, nodes))
+    pub(crate) fn is_active_quorum(&self, nodes: u64) -> bool {
+        self.active.iter().flatten().any(|members| self.sizes.commits(*members, nodes))
     }
 
-    /// For a statement about nodes that are no quorum: how many of them count, and of how many.
-    pub(crate) fn share(&self, nodes: u64) -> (usize, usize) {
-        self.share_in(self.latest, nodes)
+    /// For evidence of a missing quorum: how many of these nodes are voters, and the total number of voters.
+    pub(crate) fn tally(&self, nodes: u64) -> (usize, usize) {
+        self.tally_in(self.last_counted, nodes)
     }
 
-    /// Like [`Quorums::share`], but in the node's own configuration if it counted as leader.
-    pub(crate) fn share_at(&self, node: NodeId, leads: bool, nodes: u64) -> (usize, usize) {
-        self.share_in(if leads { self.of(node) } else { self.latest }, nodes)
+    /// Like [`Quorums::tally`], but in the node's own configuration if it counted as leader.
+    pub(crate) fn tally_at(&self, node: NodeId, is_leader: bool, nodes: u64) -> (usize, usize) {
+        self.tally_in(if is_leader { self.config_of(node) } else { self.last_counted }, nodes)
     }
 
-    fn share_in(&self, members: Membership, nodes: u64) -> (usize, usize) {
-        let half = self.sizes.half_without_commit(members, nodes);
-        ((nodes & half).count_ones() as usize, half.count_ones() as usize)
+    fn tally_in(&self, members: Membership, nodes: u64) -> (usize, usize) {
+        let voters = self.sizes.set_without_commit(members, nodes);
+        ((nodes & voters).count_ones() as usize, voters.count_ones() as usize)
     }
 }

@@ -1,131 +1,135 @@
-//! A cluster that is nothing but a log and its clients, told to the checks as it plays.
+//! A model cluster with only a log and its clients, which reports each event to the checks.
 //!
-//! Legal by construction: an operation is asked for, takes its place at the end of the log or reads the state
-//! as it is, and is answered, or left open for ever. A flaw breaks that in one way.
+//! Its histories are linearizable by construction: an operation is invoked, is appended to the log
+//! or reads the current state, and then completes or stays pending forever. A `Bug` breaks this
+//! in one specific way.
 
 use std::collections::BTreeMap;
 use whitewater_check::checks::Checks;
-use whitewater_check::judge::Call;
+use whitewater_check::linearize::Call;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{At, Command, Index, NodeId};
 
-/// What happens next: to whom, what, and two numbers to fill it in.
-pub(crate) type Move = [u8; 4];
+/// A random action: the client, the kind of action, and two arguments.
+pub(crate) type RandomAction = [u8; 4];
 
-/// The most operations of a history.
-const OPERATIONS_MAX: usize = 14;
+/// The maximum number of operations in a history.
+const MAX_OPERATIONS: usize = 14;
 
-/// One way of breaking a promise.
+/// A bug that breaks one client-visible guarantee.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Flaw {
-    /// A write is answered and never done.
+pub(crate) enum Bug {
+    /// A write is acknowledged but never applied.
     LostWrite,
-    /// A read is answered from a state that is older than what was done when it was asked for.
+    /// A read is served from a state older than an operation that completed before it began.
     StaleRead,
     /// A retry is applied again.
     DuplicateApplication,
     /// An operation is answered, and takes effect after the next one of its session.
     ReorderedSession,
     /// A read is answered with a value that was never written.
-    ValueNobodyWrote,
-    /// A command is applied that was never asked for.
-    CommandNobodyAsked,
+    UnwrittenValue,
+    /// A command is applied that no client sent.
+    UnrequestedCommand,
 }
 
-impl Flaw {
+impl Bug {
     pub(crate) const ALL: [Self; 6] = [
         Self::LostWrite,
         Self::StaleRead,
         Self::DuplicateApplication,
         Self::ReorderedSession,
-        Self::ValueNobodyWrote,
-        Self::CommandNobodyAsked,
+        Self::UnwrittenValue,
+        Self::UnrequestedCommand,
     ];
 }
 
-/// A client, with at most one operation open.
+/// A client, with at most one pending operation.
 #[derive(Clone, Debug, Default)]
 struct Session {
     serial: u64,
-    open: Option<Open>,
-    /// An operation that was answered and is still to take effect.
-    owed: Option<(Command, Operation)>,
-    /// Its last operation will never be answered.
-    dead: bool,
+    pending: Option<PendingOperation>,
+    /// An operation that was acknowledged but is not applied yet.
+    deferred: Option<(Command, Operation)>,
+    /// Whether its last operation never completes, so that it sends no more.
+    is_stuck: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Open {
+struct PendingOperation {
     command: Command,
     operation: Operation,
-    /// The length of the log as far as anybody knew when this was asked for.
-    known: Index,
+    /// The highest index that any client had observed when this operation was invoked.
+    observed_index: Index,
     result: Option<(Index, Value)>,
 }
 
-/// The log's state after each index, and the sessions.
+/// The model cluster: its state after each log index, and the client sessions.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) checks: Checks,
-    /// How often the flaw broke a promise that no accident can have kept.
-    pub(crate) shown: u32,
-    /// A command was applied that nobody asked for: the judge cannot know.
-    pub(crate) nobody_asked: bool,
+    /// How often the bug caused a violation that the checks must report.
+    pub(crate) trigger_count: u32,
+    /// Whether a command that no client sent was applied. The linearizability search cannot see this.
+    pub(crate) applied_unrequested: bool,
     sessions: Vec<Session>,
-    /// By index: what is stored under each key.
+    /// The key-value state after each log index.
     states: Vec<BTreeMap<u32, Value>>,
-    /// The highest index that any client was told about.
-    known: Index,
-    keys: u32,
-    flaw: Option<Flaw>,
+    /// The highest index that any client has observed.
+    observed_index: Index,
+    key_count: u32,
+    bug: Option<Bug>,
     step: u32,
 }
 
 impl Cluster {
-    pub(crate) fn play(sessions: u32, keys: u32, flaw: Option<Flaw>, moves: &[Move]) -> Self {
+    pub(crate) fn run(sessions: u32, key_count: u32, bug: Option<Bug>, actions: &[RandomAction]) -> Self {
         let mut checks = Checks::new();
         checks.reset(1);
         let mut cluster = Self {
             checks,
-            shown: 0,
-            nobody_asked: false,
+            trigger_count: 0,
+            applied_unrequested: false,
             sessions: vec![Session::default(); sessions as usize],
             states: vec![BTreeMap::new()],
-            known: 0,
-            keys,
-            flaw,
+            observed_index: 0,
+            key_count,
+            bug,
             step: 0,
         };
-        moves.iter().for_each(|&next| cluster.go_on(next));
+        actions.iter().for_each(|&action| cluster.perform(action));
         cluster
     }
 
-    fn go_on(&mut self, [who, what, a, b]: Move) {
-        let client = usize::from(who) % self.sessions.len();
+    fn perform(&mut self, [client_choice, choice, a, b]: RandomAction) {
+        let client = usize::from(client_choice) % self.sessions.len();
         let session = &mut self.sessions[client];
-        match session.open {
-            _ if session.dead => {}
-            None if self.checks.history().operations().len() < OPERATIONS_MAX => self.ask(client, what, a, b),
+        match session.pending {
+            _ if session.is_stuck => {}
+            None if self.checks.history().operations().len() < MAX_OPERATIONS => {
+                self.invoke(client, choice, a, b)
+            }
             None => {}
-            Some(_) if what % 16 == 0 => (session.dead, session.open) = (true, None),
-            Some(open) => match open.result {
-                Some((index, result)) => self.answer(client, open, result, index, None),
-                None if self.misbehave(client, open, what) => {}
-                None if open.operation.is_read() && what % 2 == 0 => {
+            Some(_) if choice % 16 == 0 => (session.is_stuck, session.pending) = (true, None),
+            Some(pending) => match pending.result {
+                Some((index, result)) => self.complete(client, pending, result, index, None),
+                None if self.trigger_bug(client, pending, choice) => {}
+                None if pending.operation.is_read() && choice % 2 == 0 => {
                     let index = self.last_index();
-                    let result = self.stored(open.operation.key(), index);
-                    self.answer(client, open, result, index, Some(index));
+                    let result = self.value_at(pending.operation.key(), index);
+                    self.complete(client, pending, result, index, Some(index));
                 }
                 None => {
-                    let (index, result) = self.apply(open.command, open.operation);
-                    self.sessions[client].open = Some(Open { result: Some((index, result)), ..open });
-                    self.settle_debt(client);
+                    let (index, result) = self.apply(pending.command, pending.operation);
+                    self.sessions[client].pending =
+                        Some(PendingOperation { result: Some((index, result)), ..pending });
+                    self.apply_deferred(client);
                 }
             },
         }
     }
 
-    fn at(&mut self) -> At {
+    fn next_step(&mut self) -> At {
         self.step += 1;
         At { time: u64::from(self.step), step: self.step, node: NodeId(0) }
     }
@@ -134,104 +138,115 @@ impl Cluster {
         self.states.len() as Index - 1
     }
 
-    fn stored(&self, key: u32, index: Index) -> Value {
+    fn value_at(&self, key: u32, index: Index) -> Value {
         self.states[index as usize].get(&key).copied().unwrap_or(0)
     }
 
-    /// Values are words of commands; the expected one is what is stored, mostly.
-    fn ask(&mut self, client: usize, what: u8, a: u8, b: u8) {
+    /// Invokes a new operation. Its value is the command's unique word, and a compare-and-set usually
+    /// expects the stored value.
+    fn invoke(&mut self, client: usize, choice: u8, a: u8, b: u8) {
         let session = &mut self.sessions[client];
         session.serial += 1;
         let command = Command::new(client as u32, session.serial);
-        let (key, value) = (u32::from(a) % self.keys, command.word());
-        let stored = self.stored(key, self.last_index());
-        let operation = match what % 8 {
+        let (key, value) = (u32::from(a) % self.key_count, command.word());
+        let stored = self.value_at(key, self.last_index());
+        let operation = match choice % 8 {
             0..4 => Operation::Get { key },
             4..6 => Operation::Put { key, value },
             6 => Operation::Append { key, value },
             _ => Operation::CompareAndSet { key, expected: if b < 200 { stored } else { 0 }, value },
         };
-        let at = self.at();
+        let at = self.next_step();
         self.checks.invoked(at, command, operation);
-        self.sessions[client].open = Some(Open { command, operation, known: self.known, result: None });
+        self.sessions[client].pending =
+            Some(PendingOperation { command, operation, observed_index: self.observed_index, result: None });
     }
 
-    /// Appends to the log and applies; the state's hash is made of the state alone.
+    /// Appends the command to the log and applies it. The reported hash depends only on the state.
     fn apply(&mut self, command: Command, operation: Operation) -> (Index, Value) {
         let mut state = self.states.last().cloned().unwrap_or_default();
         let applied = operation.apply(state.get(&operation.key()).copied().unwrap_or(0));
         state.insert(operation.key(), applied.stored);
-        let sum = |hash: u64, (&key, &value): (&u32, &Value)| {
+        let mix = |hash: u64, (&key, &value): (&u32, &Value)| {
             (hash ^ value).wrapping_mul(0x2545_f491_4f6c_dd1d).wrapping_add(u64::from(key))
         };
-        let hash = state.iter().filter(|&(_, &value)| value != 0).fold(0, sum);
+        let hash = state.iter().filter(|&(_, &value)| value != 0).fold(0, mix);
         self.states.push(state);
-        let (at, index) = (self.at(), self.last_index());
+        let (at, index) = (self.next_step(), self.last_index());
         self.checks.applied(at, index, Some(command), applied.result, hash);
         (index, applied.result)
     }
 
-    fn answer(&mut self, client: usize, open: Open, result: Value, index: Index, read_at: Option<Index>) {
-        let at = self.at();
-        self.checks.answered(at, open.command, result, read_at);
-        self.known = self.known.max(index);
-        self.sessions[client].open = None;
+    fn complete(
+        &mut self,
+        client: usize,
+        pending: PendingOperation,
+        result: Value,
+        index: Index,
+        read_at: Option<Index>,
+    ) {
+        let at = self.next_step();
+        self.checks.answered(at, pending.command, result, read_at);
+        self.observed_index = self.observed_index.max(index);
+        self.sessions[client].pending = None;
     }
 
-    /// What was answered before its time takes effect, after the next operation of its session.
-    fn settle_debt(&mut self, client: usize) {
-        if let Some((command, operation)) = self.sessions[client].owed.take() {
+    /// Applies the operation that was acknowledged early, now that its successor has been applied.
+    fn apply_deferred(&mut self, client: usize) {
+        if let Some((command, operation)) = self.sessions[client].deferred.take() {
             self.apply(command, operation);
         }
     }
 
-    /// Lets the flaw show in what becomes of an open operation. Returns whether it did.
-    fn misbehave(&mut self, client: usize, open: Open, what: u8) -> bool {
-        let Some(flaw) = self.flaw.filter(|_| what % 4 < 2) else { return false };
-        let (key, last) = (open.operation.key(), self.last_index());
-        let (read, now) = (open.operation.is_read(), self.stored(key, last));
-        let owes = self.sessions[client].owed.is_some();
-        match flaw {
-            Flaw::LostWrite | Flaw::ReorderedSession if !read && !owes => {
-                if flaw == Flaw::ReorderedSession {
-                    self.sessions[client].owed = Some((open.command, open.operation));
+    /// Possibly triggers the bug on a pending operation. Returns whether it did.
+    fn trigger_bug(&mut self, client: usize, pending: PendingOperation, choice: u8) -> bool {
+        let Some(bug) = self.bug.filter(|_| choice % 4 < 2) else { return false };
+        let (key, last) = (pending.operation.key(), self.last_index());
+        let (is_read, current) = (pending.operation.is_read(), self.value_at(key, last));
+        let has_deferred = self.sessions[client].deferred.is_some();
+        match bug {
+            Bug::LostWrite | Bug::ReorderedSession if !is_read && !has_deferred => {
+                if bug == Bug::ReorderedSession {
+                    self.sessions[client].deferred = Some((pending.command, pending.operation));
                 }
-                self.answer(client, open, open.operation.apply(now).result, 0, None);
+                self.complete(client, pending, pending.operation.apply(current).result, 0, None);
             }
-            Flaw::StaleRead if read && open.known > 0 => {
-                let index = open.known - 1;
-                self.answer(client, open, self.stored(key, index), index, Some(index));
+            Bug::StaleRead if is_read && pending.observed_index > 0 => {
+                let index = pending.observed_index - 1;
+                self.complete(client, pending, self.value_at(key, index), index, Some(index));
             }
-            Flaw::ValueNobodyWrote if read => {
-                self.answer(client, open, Command::new(77, 7).word(), last, Some(last));
+            Bug::UnwrittenValue if is_read => {
+                self.complete(client, pending, Command::new(77, 7).word(), last, Some(last));
             }
-            Flaw::DuplicateApplication if matches!(open.operation, Operation::Append { .. }) => {
-                let (index, result) = self.apply(open.command, open.operation);
-                self.sessions[client].open = Some(Open { result: Some((index, result)), ..open });
-                self.apply(open.command, open.operation);
+            Bug::DuplicateApplication if matches!(pending.operation, Operation::Append { .. }) => {
+                let (index, result) = self.apply(pending.command, pending.operation);
+                self.sessions[client].pending =
+                    Some(PendingOperation { result: Some((index, result)), ..pending });
+                self.apply(pending.command, pending.operation);
             }
-            Flaw::CommandNobodyAsked => {
+            Bug::UnrequestedCommand => {
                 let value = Command::new(88, 8).word();
                 self.apply(Command::new(88, 8), Operation::Put { key, value });
-                self.nobody_asked = true;
+                self.applied_unrequested = true;
             }
-            Flaw::LostWrite
-            | Flaw::StaleRead
-            | Flaw::DuplicateApplication
-            | Flaw::ReorderedSession
-            | Flaw::ValueNobodyWrote => return false,
+            Bug::LostWrite
+            | Bug::StaleRead
+            | Bug::DuplicateApplication
+            | Bug::ReorderedSession
+            | Bug::UnwrittenValue => return false,
         }
-        self.shown += 1;
+        self.trigger_count += 1;
         true
     }
 }
 
-/// A call for the judges: key and kind, value, start, length, result.
-pub(crate) type Tried = (u8, u8, u8, u8, u8);
+/// Random input for one call: key and kind, value, start time, duration and result.
+pub(crate) type CallInput = (u8, u8, u8, u8, u8);
 
-/// Up to six calls that overlap at random on two keys, with few values, so that a good part of them is legal.
-pub(crate) fn calls(tried: &[Tried]) -> Vec<Call> {
-    let call = |(n, &(kind, value, start, length, result)): (usize, &Tried)| {
+/// Builds up to six randomly overlapping calls on two keys. Few values are used, so that many
+/// histories are linearizable.
+pub(crate) fn build_calls(inputs: &[CallInput]) -> Vec<Call> {
+    let call = |(i, &(kind, value, start, duration, result)): (usize, &CallInput)| {
         let (key, value) = (u32::from(kind >> 7 & kind >> 6 & 1), u64::from(value % 3));
         let operation = match kind % 4 {
             0 => Operation::Get { key },
@@ -242,10 +257,10 @@ pub(crate) fn calls(tried: &[Tried]) -> Vec<Call> {
         // The result is one that some small state could have given.
         let stored =
             [0, 1, 2, Operation::Append { key, value: 1 }.apply(1).stored][usize::from(result >> 3) % 4];
-        let answered = u64::from(start % 32) * 8 + u64::from(length) % 128 + 8;
-        let invoked = u64::from(start % 32) * 8 + n as u64;
+        let answered = u64::from(start % 32) * 8 + u64::from(duration) % 128 + 8;
+        let invoked = u64::from(start % 32) * 8 + i as u64;
         let answer = (answered * 8 + 7, operation.apply(stored).result);
-        Call { operation, invoked: invoked * 8, answered: (length % 5 != 0).then_some(answer) }
+        Call { operation, invoked: invoked * 8, answered: (duration % 5 != 0).then_some(answer) }
     };
-    tried.iter().enumerate().map(call).collect()
+    inputs.iter().enumerate().map(call).collect()
 }

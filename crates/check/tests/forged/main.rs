@@ -1,19 +1,19 @@
-//! Forged traces: what each checker must reject, beside its honest twin, which it must accept.
+//! Forged traces: each checker must reject a violating trace and accept a similar valid one.
 
 mod audits;
-mod bench;
 mod clients;
-mod early;
+mod effect_timing;
 mod extensions;
-mod handing_over;
-mod hostile;
+mod harness;
+mod invalid_input;
+mod invariants;
 mod manual;
 mod markers;
 mod members;
-mod moments;
-mod outcome;
 mod pre_votes;
 mod quorums;
+mod safety;
+mod snapshot_states;
 mod snapshots;
-mod states;
 mod variations;
+mod vote_and_transfer_rules;

@@ -17,7 +17,7 @@ fn every_property_is_documented_under_its_class() {
             Class::Outcome => "Safety properties",
             Class::Early => "Protocol invariants",
         };
-        let cells = [property.heading(), property.about(), property.section()].join(" | ");
+        let cells = [property.heading(), property.description(), property.section()].join(" | ");
         assert_listed(heading, &format!("| `{}` | {cells} |", property.name()));
     }
 }
@@ -25,6 +25,6 @@ fn every_property_is_documented_under_its_class() {
 #[test]
 fn every_marker_is_documented() {
     for marker in Marker::ALL {
-        assert_listed("Coverage markers", &format!("| `{}` | {} |", marker.name(), marker.about()));
+        assert_listed("Coverage markers", &format!("| `{}` | {} |", marker.name(), marker.description()));
     }
 }

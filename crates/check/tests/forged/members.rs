@@ -1,279 +1,285 @@
-//! Changes of the members: who may change them, and who may lead.
+//! Membership changes: when a leader may make one, and which nodes may lead.
 
-use crate::bench::{Bench, Fake, texts};
+use crate::harness::{FakeNode, Harness, fact_texts};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, NodeId};
 
-/// A set of nodes, numbered from 1.
-fn set(nodes: &[u8]) -> u64 {
-    nodes.iter().fold(0, |set, n| set | 1 << (n - 1))
+/// The bit set of these nodes, which are numbered from 1.
+fn node_set(nodes: &[u8]) -> u64 {
+    nodes.iter().fold(0, |bits, n| bits | 1 << (n - 1))
 }
 
 pub(crate) fn voters(nodes: &[u8]) -> Membership {
-    Membership { voters: set(nodes), ..Membership::default() }
+    Membership { voters: node_set(nodes), ..Membership::default() }
 }
 
-/// On the way from the old voters to the new ones.
+/// The joint configuration of the old and new voters.
 pub(crate) fn joint(old: &[u8], new: &[u8]) -> Membership {
-    Membership { outgoing: set(old), ..voters(new) }
+    Membership { outgoing: node_set(old), ..voters(new) }
 }
 
 pub(crate) fn with_learners(members: Membership, learners: &[u8]) -> Membership {
-    Membership { learners: set(learners), ..members }
+    Membership { learners: node_set(learners), ..members }
 }
 
-/// Six machines have started, and these are the first members.
-pub(crate) fn founded(founders: Membership) -> Bench {
-    let mut bench = Bench::cold(6);
-    bench.checks.begin_with(founders);
+/// Starts six nodes with this initial configuration.
+pub(crate) fn with_initial_config(initial: Membership) -> Harness {
+    let mut harness = Harness::unstarted(6);
+    harness.checks.set_initial_members(initial);
     for n in 1..=6 {
-        let is_member = founders.everybody() & set(&[n]) != 0;
-        bench.fake(n).members = Some(if is_member { founders } else { Membership::default() });
-        bench.start(n);
+        let is_member = initial.all_nodes() & node_set(&[n]) != 0;
+        harness.node(n).members = Some(if is_member { initial } else { Membership::default() });
+        harness.start(n);
     }
-    bench
+    harness
 }
 
-/// A leader adds an entry to its log.
-pub(crate) fn appends(bench: &mut Bench, n: u8, command: Option<Command>) {
-    let fake = bench.fake(n);
-    fake.log.push(Entry { term: fake.term, command });
-    fake.changed = Some(fake.log.len() as Index);
-    bench.step(n);
+/// Node `n` appends an entry of its current term to its log.
+pub(crate) fn append_entry(harness: &mut Harness, n: u8, command: Option<Command>) {
+    let node = harness.node(n);
+    node.log.push(Entry { term: node.term, command });
+    node.changed_from = Some(node.log.len() as Index);
+    harness.step(n);
 }
 
-/// A leader adds a configuration to its log, and uses it from now on (§6).
-pub(crate) fn changes(bench: &mut Bench, n: u8, members: Membership) {
-    bench.fake(n).members = Some(members);
-    appends(bench, n, members.to_command());
+/// Node `n` appends a configuration to its log, and uses it immediately (§6).
+pub(crate) fn append_config(harness: &mut Harness, n: u8, members: Membership) {
+    harness.node(n).members = Some(members);
+    append_entry(harness, n, members.to_command());
 }
 
-/// These nodes receive the whole log of a leader and use its members. They and the leader have it on their disks.
-pub(crate) fn follow(bench: &mut Bench, leader: u8, nodes: &[u8]) {
-    let Fake { log, members, term, .. } = bench.fake(leader).clone();
-    bench.disk_log(leader, 1, &log);
+/// Replicates the leader's whole log and configuration to these nodes. All of them, and the
+/// leader, persist the log.
+pub(crate) fn replicate(harness: &mut Harness, leader: u8, nodes: &[u8]) {
+    let FakeNode { log, members, term, .. } = harness.node(leader).clone();
+    harness.persist_log(leader, 1, &log);
     for &n in nodes {
-        let fake = bench.fake(n);
-        (fake.term, fake.members, fake.changed) = (term, members, Some(fake.log.len() as Index + 1));
-        fake.log.clone_from(&log);
-        bench.disk(n, term, Some(leader));
-        bench.disk_log(n, 1, &log);
-        bench.step(n);
+        let node = harness.node(n);
+        (node.term, node.members, node.changed_from) = (term, members, Some(node.log.len() as Index + 1));
+        node.log.clone_from(&log);
+        harness.persist_term(n, term, Some(leader));
+        harness.persist_log(n, 1, &log);
+        harness.step(n);
     }
 }
 
 /// n1 leads term 1 among n1, n2 and n3, and has committed a no-op.
-pub(crate) fn led_by_n1() -> Bench {
-    let mut bench = founded(voters(&[1, 2, 3]));
-    bench.elect(1, 1, &[2]);
-    appends(&mut bench, 1, None);
-    follow(&mut bench, 1, &[2, 3]);
-    bench.commit(1, 1);
-    bench
+pub(crate) fn led_by_n1() -> Harness {
+    let mut harness = with_initial_config(voters(&[1, 2, 3]));
+    harness.elect(1, 1, &[2]);
+    append_entry(&mut harness, 1, None);
+    replicate(&mut harness, 1, &[2, 3]);
+    harness.commit(1, 1);
+    harness
 }
 
 #[test]
-fn one_change_at_a_time_a_second_voter_before_the_first_is_committed() {
+fn adding_second_voter_before_first_commits_is_rejected() {
     let change_twice = |committed: bool| {
-        let mut bench = led_by_n1();
-        changes(&mut bench, 1, voters(&[1, 2, 3, 4]));
-        follow(&mut bench, 1, &[2, 4]);
+        let mut harness = led_by_n1();
+        append_config(&mut harness, 1, voters(&[1, 2, 3, 4]));
+        replicate(&mut harness, 1, &[2, 4]);
         if committed {
-            bench.commit(1, 2);
+            harness.commit(1, 2);
         }
-        changes(&mut bench, 1, voters(&[1, 2, 3, 4, 5]));
-        bench
+        append_config(&mut harness, 1, voters(&[1, 2, 3, 4, 5]));
+        harness
     };
-    let bench = change_twice(false);
-    let finding = bench.assert_only(Property::OneChangeAtATime);
-    let facts = [
+    let harness = change_twice(false);
+    let finding = harness.assert_only(Property::OneChangeAtATime);
+    let expected_facts = [
         "n1, leader of term 1, appended configuration entry 3: voters {n1, n2, n3, n4, n5}",
         "n1 had not committed the previous configuration entry (commitIndex 1)",
     ];
-    assert_eq!(texts(finding), facts);
-    let bench = change_twice(true);
-    bench.assert_clean();
-    assert!(bench.checks.observed(Property::OneChangeAtATime));
+    assert_eq!(fact_texts(finding), expected_facts);
+    let harness = change_twice(true);
+    harness.assert_no_violation();
+    assert!(harness.checks.observed(Property::OneChangeAtATime));
 }
 
 #[test]
-fn one_change_at_a_time_the_second_step_of_joint_consensus_waits_for_the_first() {
-    let go_on = |committed: bool| {
-        let mut bench = led_by_n1();
-        changes(&mut bench, 1, joint(&[1, 2, 3], &[1, 4, 5]));
-        follow(&mut bench, 1, &[2, 4]);
-        bench.fake(1).commit = if committed { 2 } else { 1 };
-        changes(&mut bench, 1, voters(&[1, 4, 5]));
-        bench
+fn leaving_joint_configuration_before_it_commits_is_rejected() {
+    let leave_joint = |committed: bool| {
+        let mut harness = led_by_n1();
+        append_config(&mut harness, 1, joint(&[1, 2, 3], &[1, 4, 5]));
+        replicate(&mut harness, 1, &[2, 4]);
+        harness.node(1).commit = if committed { 2 } else { 1 };
+        append_config(&mut harness, 1, voters(&[1, 4, 5]));
+        harness
     };
-    go_on(false).assert_only(Property::OneChangeAtATime);
-    go_on(true).assert_clean();
+    leave_joint(false).assert_only(Property::OneChangeAtATime);
+    leave_joint(true).assert_no_violation();
 }
 
-/// In noraft, a leader may begin a change while the last step of the one before is on its way, and may add learners at any
-/// time. A new leader of NuRaft or Copycat repeats the configuration that it has.
+/// In noraft, a leader may begin a change while the previous change's final entry is uncommitted,
+/// and may add learners at any time. A new NuRaft or Copycat leader re-appends its configuration.
 #[test]
-fn one_change_at_a_time_allows_what_needs_the_same_quorums() {
+fn overlapping_changes_are_allowed_if_they_keep_the_same_quorums() {
     let (old, new) = ([1, 2, 3], [3, 4, 5]);
-    let begin = |change: &[Membership]| {
-        let mut bench = led_by_n1();
-        change.iter().for_each(|members| changes(&mut bench, 1, *members));
-        bench
+    let append_configs = |configs: &[Membership]| {
+        let mut harness = led_by_n1();
+        configs.iter().for_each(|members| append_config(&mut harness, 1, *members));
+        harness
     };
-    begin(&[with_learners(voters(&old), &[4]), with_learners(voters(&old), &[4, 5])]).assert_clean();
-    begin(&[with_learners(voters(&old), &[4]), joint(&old, &new)]).assert_clean();
-    begin(&[joint(&old, &new), joint(&old, &new)]).assert_clean();
-    // Another leader may know that the joint configuration is committed, and leave it for the new voters alone.
+    append_configs(&[with_learners(voters(&old), &[4]), with_learners(voters(&old), &[4, 5])])
+        .assert_no_violation();
+    append_configs(&[with_learners(voters(&old), &[4]), joint(&old, &new)]).assert_no_violation();
+    append_configs(&[joint(&old, &new), joint(&old, &new)]).assert_no_violation();
+    // Another leader may know that the joint configuration is committed, and move on to the
+    // new voters alone.
     for other in [voters(&old), joint(&old, &[6]), joint(&new, &[6])] {
-        begin(&[joint(&old, &new), other]).assert_only(Property::OneChangeAtATime);
+        append_configs(&[joint(&old, &new), other]).assert_only(Property::OneChangeAtATime);
     }
-    let mut bench = led_by_n1();
-    changes(&mut bench, 1, joint(&old, &new));
-    follow(&mut bench, 1, &[2, 4, 5]);
-    bench.commit(1, 2);
-    changes(&mut bench, 1, voters(&new));
-    follow(&mut bench, 1, &[4, 5]);
-    changes(&mut bench, 1, joint(&new, &[4, 5, 6]));
-    bench.assert_clean();
-    // A new leader does not know what is committed. What it has says that the joint configuration is.
-    bench.elect(4, 2, &[5]);
-    changes(&mut bench, 4, with_learners(voters(&new), &[6]));
-    bench.assert_clean();
+    let mut harness = led_by_n1();
+    append_config(&mut harness, 1, joint(&old, &new));
+    replicate(&mut harness, 1, &[2, 4, 5]);
+    harness.commit(1, 2);
+    append_config(&mut harness, 1, voters(&new));
+    replicate(&mut harness, 1, &[4, 5]);
+    append_config(&mut harness, 1, joint(&new, &[4, 5, 6]));
+    harness.assert_no_violation();
+    // A new leader does not know the commit index, but its log implies that the joint
+    // configuration is committed.
+    harness.elect(4, 2, &[5]);
+    append_config(&mut harness, 4, with_learners(voters(&new), &[6]));
+    harness.assert_no_violation();
 }
 
-/// n2 takes over from n1, has a no-op on a majority, commits it or does not, and then begins with this configuration.
-fn takes_over(committed: bool, members: Membership) -> Bench {
-    let mut bench = led_by_n1();
-    bench.elect(2, 2, &[3]);
-    appends(&mut bench, 2, None);
-    follow(&mut bench, 2, &[3]);
+/// n2 succeeds n1 as leader, replicates a no-op to a majority, optionally commits it, and then
+/// appends this configuration.
+fn new_leader_appends_config(committed: bool, members: Membership) -> Harness {
+    let mut harness = led_by_n1();
+    harness.elect(2, 2, &[3]);
+    append_entry(&mut harness, 2, None);
+    replicate(&mut harness, 2, &[3]);
     if committed {
-        bench.commit(2, 2);
+        harness.commit(2, 2);
     }
-    changes(&mut bench, 2, members);
-    bench
+    append_config(&mut harness, 2, members);
+    harness
 }
 
 #[test]
-fn change_after_own_commit_a_new_leader_changes_a_voter_at_once() {
-    let bench = takes_over(false, voters(&[1, 2, 3, 4]));
-    let finding = bench.assert_only(Property::ChangeAfterOwnCommit);
-    let facts = [
+fn voter_change_before_commit_in_own_term_is_rejected() {
+    let harness = new_leader_appends_config(false, voters(&[1, 2, 3, 4]));
+    let finding = harness.assert_only(Property::ChangeAfterOwnCommit);
+    let expected_facts = [
         "n2, leader of term 2, appended configuration entry 3: voters {n1, n2, n3, n4}",
         "n2 had not committed an entry from its own term",
     ];
-    assert_eq!(texts(finding), facts);
-    let bench = takes_over(true, voters(&[1, 2, 3, 4]));
-    bench.assert_clean();
-    assert!(bench.checks.observed(Property::ChangeAfterOwnCommit));
+    assert_eq!(fact_texts(finding), expected_facts);
+    let harness = new_leader_appends_config(true, voters(&[1, 2, 3, 4]));
+    harness.assert_no_violation();
+    assert!(harness.checks.observed(Property::ChangeAfterOwnCommit));
 }
 
 #[test]
-fn change_after_own_commit_is_not_for_joint_consensus_and_learners() {
-    takes_over(false, joint(&[1, 2, 3], &[4, 5, 6])).assert_clean();
-    takes_over(false, with_learners(voters(&[1, 2, 3]), &[4])).assert_clean();
+fn joint_and_learner_changes_need_no_commit_in_own_term() {
+    new_leader_appends_config(false, joint(&[1, 2, 3], &[4, 5, 6])).assert_no_violation();
+    new_leader_appends_config(false, with_learners(voters(&[1, 2, 3]), &[4])).assert_no_violation();
 }
 
 /// etcd uses a configuration when it applies it.
 #[test]
-fn change_after_own_commit_is_not_for_systems_that_use_only_what_is_committed() {
-    let mut bench = led_by_n1();
+fn apply_time_configuration_needs_no_commit_in_own_term() {
+    let mut harness = led_by_n1();
     let members = voters(&[1, 2, 3, 4]);
-    bench.elect(2, 2, &[3]);
-    appends(&mut bench, 2, None);
-    appends(&mut bench, 2, members.to_command());
-    follow(&mut bench, 2, &[3]);
-    (bench.fake(2).commit, bench.fake(2).applied) = (3, 3);
-    bench.fake(2).members = Some(members);
-    bench.step(2);
-    bench.assert_clean();
-    assert!(!bench.checks.observed(Property::ChangeAfterOwnCommit));
-    assert!(bench.checks.observed(Property::OneChangeAtATime));
+    harness.elect(2, 2, &[3]);
+    append_entry(&mut harness, 2, None);
+    append_entry(&mut harness, 2, members.to_command());
+    replicate(&mut harness, 2, &[3]);
+    (harness.node(2).commit, harness.node(2).applied) = (3, 3);
+    harness.node(2).members = Some(members);
+    harness.step(2);
+    harness.assert_no_violation();
+    assert!(!harness.checks.observed(Property::ChangeAfterOwnCommit));
+    assert!(harness.checks.observed(Property::OneChangeAtATime));
 }
 
-/// n3 received a change of the members from n1. The next leader has another entry there, which replaces it.
-fn replaces_a_change(goes_back: bool) -> Bench {
-    let mut bench = led_by_n1();
+/// n3 receives a configuration entry from n1. The next leader overwrites that entry.
+fn overwrite_config_entry(reverts: bool) -> Harness {
+    let mut harness = led_by_n1();
     let (old, new) = (voters(&[1, 2, 3]), voters(&[1, 2, 3, 4]));
-    changes(&mut bench, 1, new);
-    follow(&mut bench, 1, &[3]);
-    bench.elect(2, 2, &[4, 1]);
-    appends(&mut bench, 2, None);
-    let log = bench.fake(2).log.clone();
-    let fake = bench.fake(3);
-    (fake.term, fake.log, fake.changed) = (2, log, Some(2));
-    fake.members = Some(if goes_back { old } else { new });
-    bench.disk(3, 2, None);
-    bench.disk_log(3, 2, &[Entry { term: 2, command: None }]);
-    bench.step(3);
-    bench
+    append_config(&mut harness, 1, new);
+    replicate(&mut harness, 1, &[3]);
+    harness.elect(2, 2, &[4, 1]);
+    append_entry(&mut harness, 2, None);
+    let log = harness.node(2).log.clone();
+    let node = harness.node(3);
+    (node.term, node.log, node.changed_from) = (2, log, Some(2));
+    node.members = Some(if reverts { old } else { new });
+    harness.persist_term(3, 2, None);
+    harness.persist_log(3, 2, &[Entry { term: 2, command: None }]);
+    harness.step(3);
+    harness
 }
 
 #[test]
-fn members_from_log_a_node_keeps_the_members_of_a_removed_entry() {
-    let bench = replaces_a_change(false);
-    let finding = bench.assert_only(Property::MembersFromLog);
+fn keeping_configuration_of_truncated_entry_is_rejected() {
+    let harness = overwrite_config_entry(false);
+    let finding = harness.assert_only(Property::MembersFromLog);
     assert_eq!(
-        texts(finding),
+        fact_texts(finding),
         ["n3 uses voters {n1, n2, n3, n4} after truncating its log, but no remaining entry has that \
              configuration (last index 2)"]
     );
-    let bench = replaces_a_change(true);
-    bench.assert_clean();
-    assert!(bench.checks.observed(Property::MembersFromLog));
+    let harness = overwrite_config_entry(true);
+    harness.assert_no_violation();
+    assert!(harness.checks.observed(Property::MembersFromLog));
 }
 
 #[test]
-fn members_from_log_a_new_leader_uses_the_members_from_before_those_in_its_log() {
-    let take_over = |members: Membership| {
-        let mut bench = led_by_n1();
-        changes(&mut bench, 1, voters(&[1, 2, 3, 4]));
-        follow(&mut bench, 1, &[2, 4]);
-        bench.elect(2, 2, &[4, 3]);
-        bench.fake(2).members = Some(members);
-        appends(&mut bench, 2, None);
-        bench
+fn reverting_to_older_configuration_without_truncation_is_rejected() {
+    let elect_n2_using = |members: Membership| {
+        let mut harness = led_by_n1();
+        append_config(&mut harness, 1, voters(&[1, 2, 3, 4]));
+        replicate(&mut harness, 1, &[2, 4]);
+        harness.elect(2, 2, &[4, 3]);
+        harness.node(2).members = Some(members);
+        append_entry(&mut harness, 2, None);
+        harness
     };
-    let bench = take_over(voters(&[1, 2, 3]));
-    let finding = bench.assert_only(Property::MembersFromLog);
+    let harness = elect_n2_using(voters(&[1, 2, 3]));
+    let finding = harness.assert_only(Property::MembersFromLog);
     assert_eq!(
-        texts(finding),
+        fact_texts(finding),
         ["n2 reverted to voters {n1, n2, n3}, although its log still has voters {n1, n2, n3, n4} at index 2"]
     );
-    take_over(voters(&[1, 2, 3, 4])).assert_clean();
+    elect_n2_using(voters(&[1, 2, 3, 4])).assert_no_violation();
 }
 
-/// A system may use members only when it applies them. Here a later entry holds the members that the cluster began with.
+/// A system may adopt a configuration only when it applies it. Here a later entry repeats the
+/// initial configuration.
 #[test]
-fn members_from_log_the_first_members_may_come_back() {
-    let mut bench = led_by_n1();
-    let (founders, fewer) = (voters(&[1, 2, 3]), voters(&[1, 2]));
-    appends(&mut bench, 1, fewer.to_command());
-    follow(&mut bench, 1, &[2, 3]);
-    bench.commit(1, 2);
-    appends(&mut bench, 1, founders.to_command());
-    (bench.fake(1).applied, bench.fake(1).members) = (2, Some(fewer));
-    bench.step(1);
-    bench.assert_clean();
+fn later_entry_may_repeat_the_initial_configuration() {
+    let mut harness = led_by_n1();
+    let (initial, smaller) = (voters(&[1, 2, 3]), voters(&[1, 2]));
+    append_entry(&mut harness, 1, smaller.to_command());
+    replicate(&mut harness, 1, &[2, 3]);
+    harness.commit(1, 2);
+    append_entry(&mut harness, 1, initial.to_command());
+    (harness.node(1).applied, harness.node(1).members) = (2, Some(smaller));
+    harness.step(1);
+    harness.assert_no_violation();
 }
 
 #[test]
-fn only_voters_lead_a_removed_node_stands_for_election() {
-    let mut bench = led_by_n1();
-    changes(&mut bench, 1, voters(&[1, 2]));
-    follow(&mut bench, 1, &[2, 3]);
-    bench.commit(1, 2);
-    bench.votes(3, 2, &[]);
-    bench.assert_clean();
-    bench.role(3, Role::Follower, 2);
-    bench.commit(3, 2);
-    bench.assert_clean();
-    bench.votes(3, 3, &[]);
-    let finding = bench.assert_only(Property::OnlyVotersLead);
+fn election_by_node_that_committed_its_removal_is_rejected() {
+    let mut harness = led_by_n1();
+    append_config(&mut harness, 1, voters(&[1, 2]));
+    replicate(&mut harness, 1, &[2, 3]);
+    harness.commit(1, 2);
+    harness.gather_votes(3, 2, &[]);
+    harness.assert_no_violation();
+    harness.set_role(3, Role::Follower, 2);
+    harness.commit(3, 2);
+    harness.assert_no_violation();
+    harness.gather_votes(3, 3, &[]);
+    let finding = harness.assert_only(Property::OnlyVotersLead);
     assert_eq!(
-        texts(finding),
+        fact_texts(finding),
         [
             "n3 is not a voter in its committed configuration: voters {n1, n2}",
             "n3 started an election for term 3"
@@ -282,65 +288,65 @@ fn only_voters_lead_a_removed_node_stands_for_election() {
 }
 
 #[test]
-fn only_voters_lead_learners_and_strangers_do_not_stand() {
+fn election_by_learner_or_non_member_is_rejected() {
     for (n, is_voter) in [(1, true), (4, false), (5, false)] {
-        let mut bench = founded(with_learners(voters(&[1, 2, 3]), &[4]));
-        bench.votes(n, 1, &[]);
-        assert!(bench.checks.observed(Property::OnlyVotersLead));
+        let mut harness = with_initial_config(with_learners(voters(&[1, 2, 3]), &[4]));
+        harness.gather_votes(n, 1, &[]);
+        assert!(harness.checks.observed(Property::OnlyVotersLead));
         if is_voter {
-            bench.assert_clean();
+            harness.assert_no_violation();
         } else {
-            bench.assert_only(Property::OnlyVotersLead);
+            harness.assert_only(Property::OnlyVotersLead);
         }
     }
 }
 
 #[test]
-fn a_system_that_does_not_show_its_members_keeps_the_founders() {
-    let mut bench = Bench::cold(4);
-    bench.checks.begin_with(voters(&[1, 2, 3]));
-    (1..=4).for_each(|n| bench.start(n));
-    bench.elect(1, 1, &[2]);
-    appends(&mut bench, 1, None);
-    follow(&mut bench, 1, &[2]);
-    bench.commit(1, 1);
-    bench.assert_clean();
-    assert!(!bench.checks.observed(Property::OnlyVotersLead));
+fn initial_configuration_is_used_if_system_reports_none() {
+    let mut harness = Harness::unstarted(4);
+    harness.checks.set_initial_members(voters(&[1, 2, 3]));
+    (1..=4).for_each(|n| harness.start(n));
+    harness.elect(1, 1, &[2]);
+    append_entry(&mut harness, 1, None);
+    replicate(&mut harness, 1, &[2]);
+    harness.commit(1, 1);
+    harness.assert_no_violation();
+    assert!(!harness.checks.observed(Property::OnlyVotersLead));
 }
 
-/// n1 has removed itself, and has led on until it was committed.
-fn removes_itself() -> Bench {
-    let mut bench = led_by_n1();
-    changes(&mut bench, 1, voters(&[2, 3]));
-    follow(&mut bench, 1, &[2, 3]);
-    bench.step(1);
-    bench.commit(1, 2);
-    bench.assert_clean();
-    bench
+/// n1 has removed itself, and stayed leader until the removal committed.
+fn after_leader_removal() -> Harness {
+    let mut harness = led_by_n1();
+    append_config(&mut harness, 1, voters(&[2, 3]));
+    replicate(&mut harness, 1, &[2, 3]);
+    harness.step(1);
+    harness.commit(1, 2);
+    harness.assert_no_violation();
+    harness
 }
 
 #[test]
-fn only_voters_lead_a_removed_leader_has_until_its_next_step() {
-    let mut bench = removes_itself();
-    bench.role(1, Role::Follower, 1);
-    bench.assert_clean();
-    let mut bench = removes_itself();
-    appends(&mut bench, 1, None);
-    let finding = bench.assert_only(Property::OnlyVotersLead);
+fn removed_leader_must_step_down_by_its_next_step() {
+    let mut harness = after_leader_removal();
+    harness.set_role(1, Role::Follower, 1);
+    harness.assert_no_violation();
+    let mut harness = after_leader_removal();
+    append_entry(&mut harness, 1, None);
+    let finding = harness.assert_only(Property::OnlyVotersLead);
     assert_eq!(
-        texts(finding),
+        fact_texts(finding),
         ["n1 is not a voter in its committed configuration: voters {n2, n3}", "n1 is leader of term 1"]
     );
 }
 
-/// A leader of openraft leads on until its next tick, so that the others learn that it is removed.
+/// A removed openraft leader stays leader until its next tick, so that the others learn of it.
 #[test]
-fn only_voters_lead_a_removed_leader_may_say_goodbye() {
-    let mut bench = removes_itself();
-    bench.checks.hears_leaders_for(NodeId(0), 3000);
-    appends(&mut bench, 1, None);
-    appends(&mut bench, 1, None);
-    bench.assert_clean();
-    appends(&mut bench, 1, None);
-    bench.assert_only(Property::OnlyVotersLead);
+fn removed_leader_may_keep_leading_until_its_timeout() {
+    let mut harness = after_leader_removal();
+    harness.checks.set_min_election_timeout(NodeId(0), 3000);
+    append_entry(&mut harness, 1, None);
+    append_entry(&mut harness, 1, None);
+    harness.assert_no_violation();
+    append_entry(&mut harness, 1, None);
+    harness.assert_only(Property::OnlyVotersLead);
 }

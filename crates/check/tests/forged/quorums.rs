@@ -1,19 +1,21 @@
-//! Who counts in a quorum while the members change.
+//! Which nodes count towards a quorum during membership changes.
 
-use crate::bench::{Bench, Fake, acknowledge, texts};
-use crate::members::{appends, changes, follow, founded, joint, led_by_n1, voters, with_learners};
+use crate::harness::{FakeNode, Harness, append_ack, fact_texts};
+use crate::members::{
+    append_config, append_entry, joint, led_by_n1, replicate, voters, with_initial_config, with_learners,
+};
 use whitewater_check::observe::Role;
 use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index};
 
-/// n3 is in both halves, and its votes or disks are those of these nodes and its own.
+/// The old and new voters of a joint configuration. n3 is in both, and counts itself.
 const OLD_AND_NEW: [&[u8]; 2] = [&[1, 2, 3], &[3, 4, 5]];
 
 #[test]
-fn elected_by_a_quorum_one_half_of_a_joint_configuration_is_not_enough() {
+fn election_with_one_majority_of_joint_configuration_is_rejected() {
     let [old, new] = OLD_AND_NEW;
-    for (supporters, texts_wanted) in [
+    for (supporters, expected_facts) in [
         (
             &[1, 2][..],
             Some([
@@ -30,288 +32,296 @@ fn elected_by_a_quorum_one_half_of_a_joint_configuration_is_not_enough() {
         ),
         (&[2, 4], None),
     ] {
-        let mut bench = founded(joint(old, new));
-        bench.elect(3, 1, supporters);
-        match texts_wanted {
-            Some(wanted) => assert_eq!(texts(bench.assert_only(Property::ElectedByAQuorum)), wanted),
-            None => bench.assert_clean(),
+        let mut harness = with_initial_config(joint(old, new));
+        harness.elect(3, 1, supporters);
+        match expected_facts {
+            Some(expected) => {
+                assert_eq!(fact_texts(harness.assert_only(Property::ElectedByAQuorum)), expected)
+            }
+            None => harness.assert_no_violation(),
         }
     }
 }
 
 #[test]
-fn commit_durability_one_half_of_a_joint_configuration_is_not_enough() {
+fn commit_with_one_majority_of_joint_configuration_is_rejected() {
     let [old, new] = OLD_AND_NEW;
-    for (holders, is_enough) in [(&[1, 2][..], false), (&[4, 5], false), (&[2, 4], true)] {
-        let mut bench = founded(joint(old, new));
-        bench.elect(3, 1, &[1, 2, 4, 5]);
-        appends(&mut bench, 3, None);
-        follow(&mut bench, 3, holders);
-        bench.commit(3, 1);
+    for (replicas, is_enough) in [(&[1, 2][..], false), (&[4, 5], false), (&[2, 4], true)] {
+        let mut harness = with_initial_config(joint(old, new));
+        harness.elect(3, 1, &[1, 2, 4, 5]);
+        append_entry(&mut harness, 3, None);
+        replicate(&mut harness, 3, replicas);
+        harness.commit(3, 1);
         if is_enough {
-            bench.assert_clean();
+            harness.assert_no_violation();
         } else {
-            let finding = bench.assert_only(Property::CommitDurability);
-            assert_eq!(texts(finding), ["n3 committed index 1", "entry 1 is durable on 1 of 3 voters"]);
+            let finding = harness.assert_only(Property::CommitDurability);
+            assert_eq!(fact_texts(finding), ["n3 committed index 1", "entry 1 is durable on 1 of 3 voters"]);
         }
     }
 }
 
 #[test]
-fn learners_neither_elect_nor_commit() {
+fn learners_count_for_neither_election_nor_commit_quorum() {
     let members = with_learners(voters(&[1, 2, 3]), &[4, 5]);
-    let mut bench = founded(members);
-    bench.elect(1, 1, &[4, 5]);
-    bench.assert_only(Property::ElectedByAQuorum);
-    for (follower, is_enough) in [(&[4, 5][..], false), (&[2], true)] {
-        let mut bench = founded(members);
-        bench.elect(1, 1, &[2]);
-        appends(&mut bench, 1, None);
-        follow(&mut bench, 1, follower);
-        bench.commit(1, 1);
+    let mut harness = with_initial_config(members);
+    harness.elect(1, 1, &[4, 5]);
+    harness.assert_only(Property::ElectedByAQuorum);
+    for (followers, is_enough) in [(&[4, 5][..], false), (&[2], true)] {
+        let mut harness = with_initial_config(members);
+        harness.elect(1, 1, &[2]);
+        append_entry(&mut harness, 1, None);
+        replicate(&mut harness, 1, followers);
+        harness.commit(1, 1);
         if is_enough {
-            bench.assert_clean();
+            harness.assert_no_violation();
         } else {
-            bench.assert_only(Property::CommitDurability);
+            harness.assert_only(Property::CommitDurability);
         }
     }
 }
 
-/// n1 leads n2, n3 and n4, and only n2 has its second entry. Then this happens, and n2 shows this entry as committed.
-fn shown_by_n2(happens: impl FnOnce(&mut Bench)) -> Bench {
-    let mut bench = founded(voters(&[1, 2, 3, 4]));
-    bench.elect(1, 1, &[2, 3]);
-    appends(&mut bench, 1, None);
-    follow(&mut bench, 1, &[2, 3]);
-    bench.commit(1, 1);
-    appends(&mut bench, 1, None);
-    follow(&mut bench, 1, &[2]);
-    happens(&mut bench);
-    bench.commit(2, 2);
-    bench
+/// n1 leads four voters, and only n2 has replicated entry 2. The callback runs, and then n2 reports
+/// that entry as committed.
+fn follower_commits_after(between: impl FnOnce(&mut Harness)) -> Harness {
+    let mut harness = with_initial_config(voters(&[1, 2, 3, 4]));
+    harness.elect(1, 1, &[2, 3]);
+    append_entry(&mut harness, 1, None);
+    replicate(&mut harness, 1, &[2, 3]);
+    harness.commit(1, 1);
+    append_entry(&mut harness, 1, None);
+    replicate(&mut harness, 1, &[2]);
+    between(&mut harness);
+    harness.commit(2, 2);
+    harness
 }
 
-/// Two of three are a majority, two of four are not. The leader may still be in the step in which it counts.
+/// Two of three are a majority, but two of four are not. The leader may not have finished the step
+/// in which it commits.
 #[test]
-fn commit_durability_a_follower_may_show_first_what_its_leader_counts_by_newer_members() {
-    shown_by_n2(|_| ()).assert_only(Property::CommitDurability);
-    shown_by_n2(|bench| changes(bench, 1, voters(&[1, 2, 3]))).assert_clean();
+fn follower_commit_may_rely_on_newer_configuration_of_leader() {
+    follower_commits_after(|_| ()).assert_only(Property::CommitDurability);
+    follower_commits_after(|harness| append_config(harness, 1, voters(&[1, 2, 3]))).assert_no_violation();
 }
 
-/// The step may end in a crash, so that nobody sees how the leader has counted.
+/// The leader's step may end in a crash, so the configuration that it used is never observed again.
 #[test]
-fn commit_durability_a_follower_may_show_first_what_was_counted_by_members_that_are_lost() {
-    let mut bench = shown_by_n2(|bench| {
-        let log = bench.fake(1).log.clone();
-        changes(bench, 1, voters(&[1, 2, 3]));
-        bench.crash(1);
-        bench.restart(1, 1, log);
-        bench.fake(1).members = Some(voters(&[1, 2, 3, 4]));
-        bench.role(1, Role::Follower, 2);
-        bench.role(1, Role::Follower, 3);
+fn follower_commit_may_rely_on_configuration_lost_in_leader_crash() {
+    let mut harness = follower_commits_after(|harness| {
+        let log = harness.node(1).log.clone();
+        append_config(harness, 1, voters(&[1, 2, 3]));
+        harness.crash(1);
+        harness.restart(1, 1, log);
+        harness.node(1).members = Some(voters(&[1, 2, 3, 4]));
+        harness.set_role(1, Role::Follower, 2);
+        harness.set_role(1, Role::Follower, 3);
     });
-    bench.audit();
-    bench.assert_clean();
+    harness.audit();
+    harness.assert_no_violation();
 }
 
 /// etcd uses a configuration when it applies it, and counts again in the same step.
 #[test]
-fn commit_durability_a_follower_may_show_first_what_its_leader_counts_by_members_that_it_has_just_applied() {
-    let mut bench = shown_by_n2(|bench| {
-        appends(bench, 1, voters(&[1, 2, 3]).to_command());
-        follow(bench, 1, &[2, 3]);
-        appends(bench, 1, None);
-        follow(bench, 1, &[2]);
+fn follower_commit_may_rely_on_configuration_just_applied_by_leader() {
+    let mut harness = follower_commits_after(|harness| {
+        append_entry(harness, 1, voters(&[1, 2, 3]).to_command());
+        replicate(harness, 1, &[2, 3]);
+        append_entry(harness, 1, None);
+        replicate(harness, 1, &[2]);
     });
-    bench.commit(2, 4);
-    bench.assert_clean();
+    harness.commit(2, 4);
+    harness.assert_no_violation();
 }
 
-/// n5 was to become a member. The leader has counted by the joint configuration, and lost it when it crashed.
+/// n5 was being added. The leader committed under the joint configuration, then lost that entry in
+/// a crash.
 #[test]
-fn commit_durability_does_not_need_machines_that_never_became_members() {
-    for (gone, is_kept) in [(5, true), (2, false)] {
-        let mut bench = founded(voters(&[1, 2, 3]));
-        bench.elect(1, 1, &[2]);
-        appends(&mut bench, 1, None);
-        follow(&mut bench, 1, &[2, 5]);
-        let log = bench.fake(1).log.clone();
-        changes(&mut bench, 1, joint(&[1, 2, 3], &[1, 4, 5]));
-        bench.commit(1, 1);
-        bench.crash(1);
-        bench.restart(1, 1, log);
-        bench.crash(gone);
-        bench.wipe(gone);
-        if is_kept {
-            bench.assert_clean();
+fn commit_durability_ignores_wipe_of_node_that_never_joined() {
+    for (wiped, is_durable) in [(5, true), (2, false)] {
+        let mut harness = with_initial_config(voters(&[1, 2, 3]));
+        harness.elect(1, 1, &[2]);
+        append_entry(&mut harness, 1, None);
+        replicate(&mut harness, 1, &[2, 5]);
+        let log = harness.node(1).log.clone();
+        append_config(&mut harness, 1, joint(&[1, 2, 3], &[1, 4, 5]));
+        harness.commit(1, 1);
+        harness.crash(1);
+        harness.restart(1, 1, log);
+        harness.crash(wiped);
+        harness.wipe(wiped);
+        if is_durable {
+            harness.assert_no_violation();
         } else {
-            bench.assert_only(Property::CommitDurability);
+            harness.assert_only(Property::CommitDurability);
         }
     }
 }
 
 #[test]
-fn acknowledged_means_kept_by_the_members_that_came_later() {
-    for gone in [[1, 2, 3], [3, 4, 5]] {
-        let mut bench = led_by_n1();
-        bench.apply(1, 1, 0, 10);
-        let command = bench.ask(1, Operation::Put { key: 1, value: 1 });
-        appends(&mut bench, 1, Some(command));
-        follow(&mut bench, 1, &[2]);
-        bench.commit(1, 2);
-        bench.apply_with(1, 2, command, 0, 11);
-        bench.answer(1, command, 0);
-        changes(&mut bench, 1, joint(&[1, 2, 3], &[4, 5, 6]));
-        follow(&mut bench, 1, &[2, 4, 5]);
-        bench.commit(1, 3);
-        changes(&mut bench, 1, voters(&[4, 5, 6]));
-        follow(&mut bench, 1, &[4, 5]);
-        bench.commit(1, 4);
-        for n in gone {
-            bench.crash(n);
-            bench.wipe(n);
+fn acknowledged_write_must_be_durable_in_latest_configuration() {
+    for wiped in [[1, 2, 3], [3, 4, 5]] {
+        let mut harness = led_by_n1();
+        harness.apply(1, 1, 0, 10);
+        let command = harness.invoke(1, Operation::Put { key: 1, value: 1 });
+        append_entry(&mut harness, 1, Some(command));
+        replicate(&mut harness, 1, &[2]);
+        harness.commit(1, 2);
+        harness.apply_with(1, 2, command, 0, 11);
+        harness.reply(1, command, 0);
+        append_config(&mut harness, 1, joint(&[1, 2, 3], &[4, 5, 6]));
+        replicate(&mut harness, 1, &[2, 4, 5]);
+        harness.commit(1, 3);
+        append_config(&mut harness, 1, voters(&[4, 5, 6]));
+        replicate(&mut harness, 1, &[4, 5]);
+        harness.commit(1, 4);
+        for n in wiped {
+            harness.crash(n);
+            harness.wipe(n);
         }
-        if gone.contains(&4) {
-            bench.assert_found(Property::AcknowledgedMeansKept);
+        if wiped.contains(&4) {
+            harness.assert_violated(Property::AcknowledgedMeansKept);
         } else {
-            bench.audit();
-            bench.assert_clean();
+            harness.audit();
+            harness.assert_no_violation();
         }
     }
 }
 
-/// n1 hears from n3, and then knows so much of its log.
-fn knows_of_n3(bench: &mut Bench, matched: Option<Index>) {
-    bench.fake(1).progress = vec![None, None, matched.map(|index| (index, 9))];
-    bench.receive(1, 3, acknowledge(1, 1));
-    bench.step(1);
+/// n1 receives an acknowledgement from n3, and then has this match index for it.
+fn set_n3_match_index(harness: &mut Harness, matched: Option<Index>) {
+    harness.node(1).progress = vec![None, None, matched.map(|index| (index, 9))];
+    harness.receive(1, 3, append_ack(1, 1));
+    harness.step(1);
 }
 
-/// A leader may go on sending to a node that it has removed. The leader of hashicorp/raft counts for voters only.
+/// A leader may keep replicating to a removed node. A hashicorp/raft leader tracks voters only.
 #[test]
-fn monotonicity_match_index_begins_anew_when_a_node_comes_back() {
+fn match_index_may_reset_when_node_rejoins_as_voter() {
     let removed = voters(&[1, 2]);
-    let learns = with_learners(removed, &[3]);
-    let stays = voters(&[1, 2, 3, 4]);
-    for (members, known, comes_back) in
-        [(removed, None, true), (removed, Some(1), true), (learns, None, true), (stays, Some(1), false)]
-    {
-        let mut bench = led_by_n1();
-        knows_of_n3(&mut bench, Some(1));
-        changes(&mut bench, 1, members);
-        knows_of_n3(&mut bench, known);
-        follow(&mut bench, 1, &[2, 3]);
-        bench.commit(1, 2);
-        changes(&mut bench, 1, voters(&[1, 2, 3]));
-        knows_of_n3(&mut bench, Some(0));
-        if comes_back {
-            bench.assert_clean();
+    let demoted = with_learners(removed, &[3]);
+    let unchanged_n3 = voters(&[1, 2, 3, 4]);
+    for (members, matched, rejoins) in [
+        (removed, None, true),
+        (removed, Some(1), true),
+        (demoted, None, true),
+        (unchanged_n3, Some(1), false),
+    ] {
+        let mut harness = led_by_n1();
+        set_n3_match_index(&mut harness, Some(1));
+        append_config(&mut harness, 1, members);
+        set_n3_match_index(&mut harness, matched);
+        replicate(&mut harness, 1, &[2, 3]);
+        harness.commit(1, 2);
+        append_config(&mut harness, 1, voters(&[1, 2, 3]));
+        set_n3_match_index(&mut harness, Some(0));
+        if rejoins {
+            harness.assert_no_violation();
         } else {
-            bench.assert_only(Property::Monotonicity);
+            harness.assert_only(Property::Monotonicity);
         }
     }
 }
 
-/// openraft does so: the node leads the term in which it was elected before.
-fn leads_on_after_a_restart(bench: &mut Bench, log: Vec<Entry>) {
-    let members = bench.fake(1).members;
-    bench.crash(1);
-    *bench.fake(1) = Fake { role: Role::Leader, term: 1, log, members, ..Fake::default() };
-    bench.start(1);
+/// Restarts n1 as leader of the term in which it was elected, as openraft does.
+fn restart_as_leader(harness: &mut Harness, log: Vec<Entry>) {
+    let members = harness.node(1).members;
+    harness.crash(1);
+    *harness.node(1) = FakeNode { role: Role::Leader, term: 1, log, members, ..FakeNode::default() };
+    harness.start(1);
 }
 
 #[test]
-fn a_leader_that_leads_on_after_a_restart_was_elected_by_the_members_of_that_time() {
-    let mut bench = led_by_n1();
+fn restarted_leader_keeps_election_won_under_old_configuration() {
+    let mut harness = led_by_n1();
     for members in [joint(&[1, 2, 3], &[1, 2, 3, 4, 5]), voters(&[1, 2, 3, 4, 5])] {
-        changes(&mut bench, 1, members);
-        follow(&mut bench, 1, &[2, 3, 4, 5]);
-        let last = bench.fake(1).log.len() as Index;
-        bench.commit(1, last);
+        append_config(&mut harness, 1, members);
+        replicate(&mut harness, 1, &[2, 3, 4, 5]);
+        let last = harness.node(1).log.len() as Index;
+        harness.commit(1, last);
     }
-    let log = bench.fake(1).log.clone();
-    leads_on_after_a_restart(&mut bench, log);
-    bench.assert_clean();
+    let log = harness.node(1).log.clone();
+    restart_as_leader(&mut harness, log);
+    harness.assert_no_violation();
 }
 
 #[test]
-fn a_leader_that_leads_on_after_a_restart_does_not_know_what_is_committed() {
-    let mut bench = led_by_n1();
-    changes(&mut bench, 1, joint(&[1, 2, 3], &[1, 2, 4]));
-    follow(&mut bench, 1, &[2, 3, 4]);
-    bench.commit(1, 2);
-    // It has written the second step, and crashes before anybody sees that.
-    let second = Entry { term: 1, command: voters(&[1, 2, 4]).to_command() };
-    bench.disk_log(1, 3, &[second]);
-    let log = [bench.fake(1).log.clone(), vec![second]].concat();
-    bench.fake(1).members = Some(voters(&[1, 2, 4]));
-    leads_on_after_a_restart(&mut bench, log);
-    bench.assert_clean();
+fn restarted_leader_is_not_blamed_for_changes_past_its_commit_index() {
+    let mut harness = led_by_n1();
+    append_config(&mut harness, 1, joint(&[1, 2, 3], &[1, 2, 4]));
+    replicate(&mut harness, 1, &[2, 3, 4]);
+    harness.commit(1, 2);
+    // The leader persists the final configuration, and crashes before that is observed.
+    let final_config = Entry { term: 1, command: voters(&[1, 2, 4]).to_command() };
+    harness.persist_log(1, 3, &[final_config]);
+    let log = [harness.node(1).log.clone(), vec![final_config]].concat();
+    harness.node(1).members = Some(voters(&[1, 2, 4]));
+    restart_as_leader(&mut harness, log);
+    harness.assert_no_violation();
 }
 
-/// A removed node never votes again, so that the others are a majority without it.
+/// A removed node never votes again, so the others form a majority without it.
 #[test]
 fn commit_durability_lets_a_removed_node_delete_its_log() {
-    let two = voters(&[1, 2]);
-    let mut bench = led_by_n1();
-    appends(&mut bench, 1, two.to_command());
-    follow(&mut bench, 1, &[3]);
+    let two_voters = voters(&[1, 2]);
+    let mut harness = led_by_n1();
+    append_entry(&mut harness, 1, two_voters.to_command());
+    replicate(&mut harness, 1, &[3]);
     for n in [1, 3] {
-        (bench.fake(n).members, bench.fake(n).applied) = (Some(two), 2);
-        bench.commit(n, 2);
+        (harness.node(n).members, harness.node(n).applied) = (Some(two_voters), 2);
+        harness.commit(n, 2);
     }
-    bench.disk_log(3, 1, &[]);
-    bench.assert_clean();
-    bench.crash(1);
-    bench.wipe(1);
-    bench.assert_found(Property::CommitDurability);
+    harness.persist_log(3, 1, &[]);
+    harness.assert_no_violation();
+    harness.crash(1);
+    harness.wipe(1);
+    harness.assert_violated(Property::CommitDurability);
 }
 
-/// The next leader applies the members that a crashed one has left in its log, and counts by them at once.
+/// The next leader applies a configuration inherited from a crashed leader, and uses it at once.
 #[test]
-fn commit_durability_knows_the_members_that_a_leader_inherits() {
-    let mut bench = founded(voters(&[1, 2, 3, 4]));
-    bench.elect(1, 1, &[2, 3]);
-    appends(&mut bench, 1, None);
-    follow(&mut bench, 1, &[2, 3, 4]);
-    bench.commit(1, 1);
-    let left = Entry { term: 1, command: voters(&[1, 2, 3]).to_command() };
+fn commit_may_rely_on_configuration_inherited_by_new_leader() {
+    let mut harness = with_initial_config(voters(&[1, 2, 3, 4]));
+    harness.elect(1, 1, &[2, 3]);
+    append_entry(&mut harness, 1, None);
+    replicate(&mut harness, 1, &[2, 3, 4]);
+    harness.commit(1, 1);
+    let inherited = Entry { term: 1, command: voters(&[1, 2, 3]).to_command() };
     for n in 1..=3 {
-        bench.disk_log(n, 2, &[left]);
+        harness.persist_log(n, 2, &[inherited]);
     }
     for n in 2..=3 {
-        let fake = bench.fake(n);
-        fake.log.push(left);
-        fake.changed = Some(2);
-        bench.step(n);
+        let node = harness.node(n);
+        node.log.push(inherited);
+        node.changed_from = Some(2);
+        harness.step(n);
     }
-    bench.crash(1);
-    bench.elect(2, 2, &[3, 4]);
-    appends(&mut bench, 2, None);
-    follow(&mut bench, 2, &[3, 4]);
-    appends(&mut bench, 2, None);
-    follow(&mut bench, 2, &[3]);
-    bench.commit(3, 4);
-    bench.assert_clean();
+    harness.crash(1);
+    harness.elect(2, 2, &[3, 4]);
+    append_entry(&mut harness, 2, None);
+    replicate(&mut harness, 2, &[3, 4]);
+    append_entry(&mut harness, 2, None);
+    replicate(&mut harness, 2, &[3]);
+    harness.commit(3, 4);
+    harness.assert_no_violation();
 }
 
-/// Two of five are no majority, although they were one when the cluster was smaller.
+/// Two of five are not a majority, although they were when the cluster was smaller.
 #[test]
-fn commit_durability_forgets_the_members_of_long_ago() {
-    let mut bench = founded(voters(&[1]));
-    bench.elect(1, 1, &[]);
-    appends(&mut bench, 1, None);
-    let log = bench.fake(1).log.clone();
-    bench.disk_log(1, 1, &log);
-    bench.commit(1, 1);
+fn commit_by_quorum_of_obsolete_configuration_is_rejected() {
+    let mut harness = with_initial_config(voters(&[1]));
+    harness.elect(1, 1, &[]);
+    append_entry(&mut harness, 1, None);
+    let log = harness.node(1).log.clone();
+    harness.persist_log(1, 1, &log);
+    harness.commit(1, 1);
     for count in 2..=5 {
-        changes(&mut bench, 1, voters(&(1..=count).collect::<Vec<u8>>()));
-        follow(&mut bench, 1, &[2, 3, 4, 5]);
-        bench.commit(1, count.into());
+        append_config(&mut harness, 1, voters(&(1..=count).collect::<Vec<u8>>()));
+        replicate(&mut harness, 1, &[2, 3, 4, 5]);
+        harness.commit(1, count.into());
     }
-    bench.assert_clean();
-    appends(&mut bench, 1, None);
-    follow(&mut bench, 1, &[2]);
-    bench.commit(2, 6);
-    bench.assert_only(Property::CommitDurability);
+    harness.assert_no_violation();
+    append_entry(&mut harness, 1, None);
+    replicate(&mut harness, 1, &[2]);
+    harness.commit(2, 6);
+    harness.assert_only(Property::CommitDurability);
 }

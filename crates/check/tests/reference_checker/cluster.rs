@@ -1,7 +1,8 @@
-//! A small abstract Raft cluster whose histories are legal by construction, unless it is given a flaw.
+//! A small model of a Raft cluster. Its histories are valid unless a bug is planted.
 //!
-//! Messages are never lost or late here, except that a candidate may count its votes at any later time.
-//! What matters is that terms, votes, logs, commits and crashes mix in every order that Raft allows.
+//! Messages are never lost or delayed, except that a candidate may count its votes at any later
+//! time. The aim is to interleave terms, votes, logs, commits and crashes in every order that Raft
+//! allows.
 
 mod snapshots;
 
@@ -10,12 +11,12 @@ use crate::history::{Event, State};
 use whitewater_check::observe::{Kind, MessageInfo, Role};
 use whitewater_check::types::{Command, Entry, Term};
 
-/// What to do next: an action and three numbers to fill it in.
+/// A random operation: an action and its three arguments.
 pub(crate) type Op = [u8; 4];
 
-/// One way of not being Raft.
+/// A bug that can be planted in the model.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Flaw {
+pub(crate) enum Bug {
     VotesWithoutLogCheck,
     VotesTwice,
     HalfIsEnough,
@@ -38,12 +39,12 @@ pub(crate) enum Flaw {
     MatchGoesBack,
     NextMeetsMatch,
     SnapshotDropsTail,
-    SnapshotOfNobody,
+    SnapshotOfUnknownLog,
     RestoresOtherState,
     RestoresOtherIndex,
 }
 
-impl Flaw {
+impl Bug {
     pub(crate) const ALL: [Self; 25] = [
         Self::VotesWithoutLogCheck,
         Self::VotesTwice,
@@ -67,7 +68,7 @@ impl Flaw {
         Self::MatchGoesBack,
         Self::NextMeetsMatch,
         Self::SnapshotDropsTail,
-        Self::SnapshotOfNobody,
+        Self::SnapshotOfUnknownLog,
         Self::RestoresOtherState,
         Self::RestoresOtherIndex,
     ];
@@ -75,16 +76,16 @@ impl Flaw {
 
 #[derive(Clone, Debug)]
 struct Node {
-    up: bool,
+    is_up: bool,
     state: State,
     vote: Option<usize>,
-    granted: Vec<usize>,
+    votes_received: Vec<usize>,
     disk_term: Term,
     disk_vote: Option<usize>,
-    disk: Vec<Entry>,
+    disk_log: Vec<Entry>,
     disk_snapshot: Snapshot,
     snapshot: Snapshot,
-    /// The hash of its state.
+    /// The hash of its state machine.
     hash: u64,
 }
 
@@ -93,103 +94,103 @@ struct Node {
 pub(crate) struct Cluster {
     pub(crate) history: Vec<Event>,
     nodes: Vec<Node>,
-    flaw: Option<Flaw>,
+    bug: Option<Bug>,
     /// Whether its nodes take snapshots.
-    compacts: bool,
-    /// Whether the present op may show the flaw.
-    armed: bool,
+    takes_snapshots: bool,
+    /// Whether the current operation may trigger the bug.
+    is_bug_armed: bool,
     serial: u64,
 }
 
-/// How many entries two logs have in common.
-fn common(one: &[Entry], other: &[Entry]) -> usize {
-    one.iter().zip(other).take_while(|(x, y)| x == y).count()
+/// The length of the common prefix of two logs.
+fn common_prefix_len(a: &[Entry], b: &[Entry]) -> usize {
+    a.iter().zip(b).take_while(|(x, y)| x == y).count()
 }
 
 impl Cluster {
-    pub(crate) fn new(nodes: usize, compacts: bool, flaw: Option<Flaw>) -> Self {
+    pub(crate) fn new(nodes: usize, takes_snapshots: bool, bug: Option<Bug>) -> Self {
         let state = State {
             role: Role::Follower,
             term: 0,
             commit: 0,
             applied: 0,
             log: vec![],
-            covered: 0,
-            changed: None,
+            snapshot_index: 0,
+            changed_from: None,
             progress: vec![(0, 1); nodes],
             members: None,
         };
         let history = (0..nodes).map(|n| Event::Start(n, state.clone())).collect();
         let node = Node {
-            up: true,
+            is_up: true,
             state,
             vote: None,
-            granted: vec![],
+            votes_received: vec![],
             disk_term: 0,
             disk_vote: None,
-            disk: vec![],
+            disk_log: vec![],
             disk_snapshot: Snapshot::default(),
             snapshot: Snapshot::default(),
             hash: 0,
         };
-        Self { history, nodes: vec![node; nodes], flaw, compacts, armed: false, serial: 0 }
+        Self { history, nodes: vec![node; nodes], bug, takes_snapshots, is_bug_armed: false, serial: 0 }
     }
 
     pub(crate) fn apply(&mut self, [action, a, b, c]: Op) {
-        let (n, m) = (usize::from(a) % self.nodes.len(), usize::from(b) % self.nodes.len());
-        self.armed = c % 2 == 0;
-        if !self.nodes[n].up {
+        let (n, peer) = (usize::from(a) % self.nodes.len(), usize::from(b) % self.nodes.len());
+        self.is_bug_armed = c % 2 == 0;
+        if !self.nodes[n].is_up {
             if action % 4 == 0 {
                 self.restart(n);
             }
             return;
         }
-        let led = self.some_leader(usize::from(a));
-        let leader = led.unwrap_or(n);
+        let any_leader = self.pick_leader(usize::from(a));
+        let leader = any_leader.unwrap_or(n);
         match action % 32 {
-            0..3 if led.is_some() && c % 4 < 2 => self.replicate(leader, m, 0),
-            0..3 => self.stand(n, b, c % 3 == 0),
+            0..3 if any_leader.is_some() && c % 4 < 2 => self.replicate(leader, peer, 0),
+            0..3 => self.start_election(n, b, c % 3 == 0),
             3..5 => self.count_votes(n),
             5..9 => self.request(leader),
             9..12 => self.sync(leader),
-            12..21 => self.replicate(leader, m, usize::from(c)),
+            12..21 => self.replicate(leader, peer, usize::from(c)),
             21..25 => self.commit(leader),
             25..28 => {
                 let n = if c % 4 < 2 { n } else { leader };
                 self.apply_committed(n);
-                if self.compacts && b % 4 < 3 {
+                if self.takes_snapshots && b % 4 < 3 {
                     self.compact(n, b % 4 < 2);
                 }
             }
             28 => self.crash(n),
-            29 => self.oddity(n),
-            _ => self.oddity(leader),
+            29 => self.idle_step(n),
+            _ => self.idle_step(leader),
         }
     }
 
-    /// One of the nodes that lead, if there are any.
-    fn some_leader(&self, pick: usize) -> Option<usize> {
-        let leads = |&n: &usize| self.nodes[n].up && self.nodes[n].state.role == Role::Leader;
-        let leaders: Vec<_> = (0..self.nodes.len()).filter(leads).collect();
+    /// Picks one of the running leaders, if there are any.
+    fn pick_leader(&self, pick: usize) -> Option<usize> {
+        let is_leader = |&n: &usize| self.nodes[n].is_up && self.nodes[n].state.role == Role::Leader;
+        let leaders: Vec<_> = (0..self.nodes.len()).filter(is_leader).collect();
         leaders.get(pick % leaders.len().max(1)).copied()
     }
 
-    fn has(&self, flaw: Flaw) -> bool {
-        self.armed && self.flaw == Some(flaw)
+    fn bug_triggers(&self, bug: Bug) -> bool {
+        self.is_bug_armed && self.bug == Some(bug)
     }
 
     fn step(&mut self, n: usize) {
         self.history.push(Event::Step(n, self.nodes[n].state.clone()));
-        self.nodes[n].state.changed = None;
+        self.nodes[n].state.changed_from = None;
     }
 
-    fn send(&mut self, from: usize, to: usize, brief: MessageInfo) {
-        self.history.push(Event::Sent { from, to, brief });
+    fn send(&mut self, from: usize, to: usize, message: MessageInfo) {
+        self.history.push(Event::Sent { from, to, message });
     }
 
-    /// The node's term and vote are what they are now, in memory and, unless it is flawed, on disk.
+    /// Persists the node's current term and vote, unless the bug skips that.
     fn store_vote(&mut self, n: usize) {
-        if self.has(Flaw::VoteNotStored) {
+        if self.bug_triggers(Bug::VoteNotStored) {
             return;
         }
         let node = &mut self.nodes[n];
@@ -197,7 +198,7 @@ impl Cluster {
         self.history.push(Event::HardState { node: n, term: node.disk_term, vote: node.disk_vote });
     }
 
-    fn follow(&mut self, n: usize, term: Term) {
+    fn become_follower(&mut self, n: usize, term: Term) {
         let node = &mut self.nodes[n];
         if term > node.state.term {
             (node.state.term, node.vote) = (term, None);
@@ -206,58 +207,61 @@ impl Cluster {
         self.nodes[n].state.role = Role::Follower;
     }
 
-    /// Writes what the disk lacks of the log in memory: a suffix, and the snapshot if it lacks some of that.
+    /// Persists what the disk lacks of the in-memory log: the suffix, and the snapshot if needed.
     fn sync(&mut self, n: usize) {
         let node = &self.nodes[n];
-        if common(&node.state.log, &node.disk) < node.state.covered {
+        if common_prefix_len(&node.state.log, &node.disk_log) < node.state.snapshot_index {
             self.store_snapshot(n);
         }
         let node = &mut self.nodes[n];
-        let same = common(&node.state.log, &node.disk);
-        if same < node.state.log.len() || same < node.disk.len() {
-            let entries = node.state.log[same..].to_vec();
-            node.disk.clone_from(&node.state.log);
-            self.history.push(Event::Disk { node: n, from: same + 1, entries });
+        let prefix_len = common_prefix_len(&node.state.log, &node.disk_log);
+        if prefix_len < node.state.log.len() || prefix_len < node.disk_log.len() {
+            let entries = node.state.log[prefix_len..].to_vec();
+            node.disk_log.clone_from(&node.state.log);
+            self.history.push(Event::Disk { node: n, from: prefix_len + 1, entries });
         }
     }
 
-    fn stand(&mut self, n: usize, voters: u8, count: bool) {
+    fn start_election(&mut self, n: usize, voter_mask: u8, counts_votes: bool) {
         let node = &mut self.nodes[n];
         node.state.role = Role::Candidate;
         node.state.term += 1;
-        (node.vote, node.granted) = (Some(n), vec![n]);
+        (node.vote, node.votes_received) = (Some(n), vec![n]);
         let term = node.state.term;
         self.store_vote(n);
-        let others: Vec<_> = (0..self.nodes.len()).filter(|&v| v != n).collect();
-        for &v in &others {
-            self.send(n, v, MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() });
+        let others: Vec<_> = (0..self.nodes.len()).filter(|&voter| voter != n).collect();
+        for &voter in &others {
+            self.send(n, voter, MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() });
         }
         self.step(n);
-        for v in others {
-            if voters >> v & 1 == 1 && self.nodes[v].up && self.nodes[v].state.term <= term {
-                self.vote(v, n, term);
+        for voter in others {
+            if voter_mask >> voter & 1 == 1 && self.nodes[voter].is_up && self.nodes[voter].state.term <= term
+            {
+                self.vote(voter, n, term);
             }
         }
-        if count {
+        if counts_votes {
             self.count_votes(n);
         }
     }
 
     fn vote(&mut self, voter: usize, candidate: usize, term: Term) {
         if self.nodes[voter].state.term < term {
-            self.follow(voter, term);
+            self.become_follower(voter, term);
         }
         let log_end = |n: usize| {
             let log = &self.nodes[n].state.log;
             (log.last().map_or(0, |entry| entry.term), log.len())
         };
-        let current = log_end(candidate) >= log_end(voter) || self.has(Flaw::VotesWithoutLogCheck);
-        let free = self.nodes[voter].vote.is_none_or(|vote| vote == candidate) || self.has(Flaw::VotesTwice);
-        let granted = current && free;
+        let is_up_to_date =
+            log_end(candidate) >= log_end(voter) || self.bug_triggers(Bug::VotesWithoutLogCheck);
+        let can_vote =
+            self.nodes[voter].vote.is_none_or(|vote| vote == candidate) || self.bug_triggers(Bug::VotesTwice);
+        let granted = is_up_to_date && can_vote;
         if granted {
             self.nodes[voter].vote = Some(candidate);
             self.store_vote(voter);
-            self.nodes[candidate].granted.push(voter);
+            self.nodes[candidate].votes_received.push(voter);
         }
         let granted = Some(granted);
         self.send(
@@ -269,10 +273,13 @@ impl Cluster {
     }
 
     fn count_votes(&mut self, n: usize) {
-        let enough =
-            if self.has(Flaw::HalfIsEnough) { self.nodes.len() / 2 } else { self.nodes.len() / 2 + 1 };
+        let quorum = if self.bug_triggers(Bug::HalfIsEnough) {
+            self.nodes.len() / 2
+        } else {
+            self.nodes.len() / 2 + 1
+        };
         let node = &mut self.nodes[n];
-        if node.state.role != Role::Candidate || node.granted.len() < enough {
+        if node.state.role != Role::Candidate || node.votes_received.len() < quorum {
             return;
         }
         node.state.role = Role::Leader;
@@ -285,7 +292,7 @@ impl Cluster {
     fn append(&mut self, n: usize, command: Option<Command>) {
         let state = &mut self.nodes[n].state;
         state.log.push(Entry { term: state.term, command });
-        state.changed = Some(state.changed.unwrap_or(usize::MAX).min(state.log.len()));
+        state.changed_from = Some(state.changed_from.unwrap_or(usize::MAX).min(state.log.len()));
     }
 
     fn new_command(&mut self) -> Option<Command> {
@@ -301,65 +308,67 @@ impl Cluster {
         }
     }
 
-    /// The leader's log up to a length reaches a follower, which answers.
+    /// Replicates a prefix of the leader's log to a follower, and delivers the follower's reply.
     fn replicate(&mut self, leader: usize, to: usize, length: usize) {
-        if self.nodes[leader].state.role != Role::Leader || leader == to || !self.nodes[to].up {
+        if self.nodes[leader].state.role != Role::Leader || leader == to || !self.nodes[to].is_up {
             return;
         }
-        let (term, its_term) = (self.nodes[leader].state.term, self.nodes[to].state.term);
-        if its_term > term {
-            self.follow(leader, its_term);
+        let (term, follower_term) = (self.nodes[leader].state.term, self.nodes[to].state.term);
+        if follower_term > term {
+            self.become_follower(leader, follower_term);
             self.step(leader);
             return;
         }
-        let source = self.nodes[leader].state.log.clone();
-        let back = if self.has(Flaw::CommitsPastNew) { source.len() } else { length / 4 };
-        let length = source.len() - back % (source.len() + 1);
-        let installed = self.lacks(to, &source, length, self.nodes[leader].snapshot);
+        let leader_log = self.nodes[leader].state.log.clone();
+        let omitted = if self.bug_triggers(Bug::CommitsPastNew) { leader_log.len() } else { length / 4 };
+        let length = leader_log.len() - omitted % (leader_log.len() + 1);
+        let installed = self.needed_snapshot(to, &leader_log, length, self.nodes[leader].snapshot);
         let length = installed.map_or(length, |snapshot| snapshot.index);
         self.send(leader, to, MessageInfo { kind: Kind::AppendEntries, term, ..MessageInfo::default() });
         self.step(leader);
-        self.follow(to, term);
+        self.become_follower(to, term);
         match installed {
-            Some(snapshot) => self.install(to, &source[..length], snapshot),
-            None => self.take_entries(to, &source[..length]),
+            Some(snapshot) => self.install(to, &leader_log[..length], snapshot),
+            None => self.append_entries(to, &leader_log[..length]),
         }
-        let commit = if self.has(Flaw::CommitsPastNew) { self.nodes[to].state.log.len() } else { length };
+        let commit =
+            if self.bug_triggers(Bug::CommitsPastNew) { self.nodes[to].state.log.len() } else { length };
         let state = &self.nodes[leader].state;
         let commit = state.commit.min(commit);
         let state = &mut self.nodes[to].state;
         state.commit = state.commit.max(commit);
-        if !self.has(Flaw::AcknowledgesUnsynced) {
+        if !self.bug_triggers(Bug::AcknowledgesUnsynced) {
             self.sync(to);
         }
         let acknowledged = Some(length as u64);
-        let brief =
+        let message =
             MessageInfo { kind: Kind::AppendEntriesReply, term, acknowledged, ..MessageInfo::default() };
-        self.send(to, leader, brief);
+        self.send(to, leader, message);
         self.step(to);
-        self.history.push(Event::Received { node: leader, from: to, brief });
+        self.history.push(Event::Received { node: leader, from: to, message });
         let (matched, next) = self.nodes[leader].state.progress[to];
-        let matched = if self.has(Flaw::MatchGoesBack) { length } else { matched.max(length) };
-        let next = if self.has(Flaw::NextMeetsMatch) { matched } else { next.max(matched + 1) };
+        let matched = if self.bug_triggers(Bug::MatchGoesBack) { length } else { matched.max(length) };
+        let next = if self.bug_triggers(Bug::NextMeetsMatch) { matched } else { next.max(matched + 1) };
         self.nodes[leader].state.progress[to] = (matched, next);
         self.step(leader);
     }
 
-    fn take_entries(&mut self, n: usize, source: &[Entry]) {
-        let (skips, keeps) = (self.has(Flaw::SkipsPreviousCheck), self.has(Flaw::KeepsConflictingTail));
+    fn append_entries(&mut self, n: usize, leader_log: &[Entry]) {
+        let (skips_check, keeps_tail) =
+            (self.bug_triggers(Bug::SkipsPreviousCheck), self.bug_triggers(Bug::KeepsConflictingTail));
         let state = &mut self.nodes[n].state;
-        let covered = state.covered.min(source.len());
-        let same = covered + common(&state.log[covered..], &source[covered..]);
-        if skips && let Some(&last) = source.last() {
+        let covered = state.snapshot_index.min(leader_log.len());
+        let prefix_len = covered + common_prefix_len(&state.log[covered..], &leader_log[covered..]);
+        if skips_check && let Some(&last) = leader_log.last() {
             state.log.push(last);
-            state.changed = Some(state.log.len());
-        } else if keeps && same < source.len().min(state.log.len()) {
-            state.log[same] = source[same];
-            state.changed = Some(same + 1);
-        } else if same < source.len() {
-            state.log.truncate(same);
-            state.log.extend_from_slice(&source[same..]);
-            state.changed = Some(same + 1);
+            state.changed_from = Some(state.log.len());
+        } else if keeps_tail && prefix_len < leader_log.len().min(state.log.len()) {
+            state.log[prefix_len] = leader_log[prefix_len];
+            state.changed_from = Some(prefix_len + 1);
+        } else if prefix_len < leader_log.len() {
+            state.log.truncate(prefix_len);
+            state.log.extend_from_slice(&leader_log[prefix_len..]);
+            state.changed_from = Some(prefix_len + 1);
         }
     }
 
@@ -368,29 +377,32 @@ impl Cluster {
         if state.role != Role::Leader {
             return;
         }
-        let counted = |index: usize| {
-            let own = self.nodes[n].disk.get(..index) == Some(&state.log[..index]);
+        let is_on_quorum = |index: usize| {
+            let on_leader_disk = self.nodes[n].disk_log.get(..index) == Some(&state.log[..index]);
             let matched = state.progress.iter().filter(|(matched, _)| *matched >= index).count();
-            usize::from(own) + matched > self.nodes.len() / 2 || self.has(Flaw::CommitsUncounted)
+            usize::from(on_leader_disk) + matched > self.nodes.len() / 2
+                || self.bug_triggers(Bug::CommitsUncounted)
         };
-        let by_rule =
-            |index: usize| state.log[index - 1].term == state.term || self.has(Flaw::CommitsOlderTerm);
-        let highest = (state.commit + 1..=state.log.len()).rev().find(|&i| counted(i) && by_rule(i));
+        let is_current_term = |index: usize| {
+            state.log[index - 1].term == state.term || self.bug_triggers(Bug::CommitsOlderTerm)
+        };
+        let highest =
+            (state.commit + 1..=state.log.len()).rev().find(|&i| is_on_quorum(i) && is_current_term(i));
         let Some(highest) = highest else { return };
         self.nodes[n].state.commit = highest;
         self.step(n);
     }
 
     fn apply_committed(&mut self, n: usize) {
-        let gap = usize::from(self.has(Flaw::AppliesWithGap));
+        let gap = usize::from(self.bug_triggers(Bug::AppliesWithGap));
         let state = &self.nodes[n].state;
         for index in state.applied + 1 + gap..=state.commit.min(state.log.len()) {
             let mut command = self.nodes[n].state.log[index - 1].command;
-            if self.has(Flaw::AppliesOtherCommand) {
+            if self.bug_triggers(Bug::AppliesOtherCommand) {
                 command = self.new_command();
             }
             let mut hash = index as u64 * 1000 + command.map_or(0, Command::serial);
-            hash += u64::from(self.has(Flaw::StatesDiffer)) * ((n as u64 + 1) << 32);
+            hash += u64::from(self.bug_triggers(Bug::StatesDiffer)) * ((n as u64 + 1) << 32);
             self.history.push(Event::Applied { node: n, index, command, hash });
             (self.nodes[n].state.applied, self.nodes[n].hash) = (index, hash);
         }
@@ -398,19 +410,21 @@ impl Cluster {
     }
 
     fn crash(&mut self, n: usize) {
-        self.nodes[n].up = false;
+        self.nodes[n].is_up = false;
         self.history.push(Event::Crash(n));
     }
 
     fn restart(&mut self, n: usize) {
-        let less = usize::from(self.has(Flaw::RecoversLess));
+        let lost_entries = usize::from(self.bug_triggers(Bug::RecoversLess));
         let node = &mut self.nodes[n];
-        node.up = true;
+        node.is_up = true;
         let state = &mut node.state;
         (state.role, state.term, state.commit, state.applied) = (Role::Follower, node.disk_term, 0, 0);
         let snapshot = node.disk_snapshot;
-        state.log = node.disk[..node.disk.len() - less.min(node.disk.len() - snapshot.index)].to_vec();
-        (state.changed, state.covered) = (None, snapshot.index);
+        state.log = node.disk_log
+            [..node.disk_log.len() - lost_entries.min(node.disk_log.len() - snapshot.index)]
+            .to_vec();
+        (state.changed_from, state.snapshot_index) = (None, snapshot.index);
         (node.vote, node.snapshot, node.hash) = (node.disk_vote, snapshot, 0);
         if snapshot.index > 0 {
             self.restore(n, snapshot);
@@ -420,35 +434,37 @@ impl Cluster {
         self.history.push(Event::Start(n, state.clone()));
     }
 
-    /// A step in which nothing happens, or what a flaw makes of it.
-    fn oddity(&mut self, n: usize) {
-        let leads = self.nodes[n].state.role == Role::Leader;
+    /// Runs a step that does nothing, unless the bug corrupts the node's state in it.
+    fn idle_step(&mut self, n: usize) {
+        let is_leader = self.nodes[n].state.role == Role::Leader;
         let state = &mut self.nodes[n].state;
-        let more = state.log.len() > state.covered;
-        if leads && more && self.has(Flaw::LeaderReplacesEntries) {
+        let has_entries = state.log.len() > state.snapshot_index;
+        if is_leader && has_entries && self.bug_triggers(Bug::LeaderReplacesEntries) {
             let state = &mut self.nodes[n].state;
-            state.changed = state.log.pop().map(|_| state.log.len() + 1);
+            state.changed_from = state.log.pop().map(|_| state.log.len() + 1);
             let command = self.new_command();
             self.append(n, command);
         }
-        if self.has(Flaw::SnapshotOfNobody) {
-            self.make_up(n);
+        if self.bug_triggers(Bug::SnapshotOfUnknownLog) {
+            self.forge_snapshot(n);
         }
-        let (falls, cuts) = (self.has(Flaw::TermFalls), self.has(Flaw::LeaderCutsItsLog));
-        let (back, lost) = (self.has(Flaw::CommitGoesBack), self.has(Flaw::CutsDurableEntries));
+        let (term_regresses, cuts_log) =
+            (self.bug_triggers(Bug::TermFalls), self.bug_triggers(Bug::LeaderCutsItsLog));
+        let (commit_regresses, loses_entry) =
+            (self.bug_triggers(Bug::CommitGoesBack), self.bug_triggers(Bug::CutsDurableEntries));
         let node = &mut self.nodes[n];
         let state = &mut node.state;
-        if leads && more && cuts {
-            state.changed = state.log.pop().map(|_| state.log.len() + 1);
+        if is_leader && has_entries && cuts_log {
+            state.changed_from = state.log.pop().map(|_| state.log.len() + 1);
         }
-        if falls {
+        if term_regresses {
             state.term = state.term.saturating_sub(1);
         }
-        if back {
+        if commit_regresses {
             state.commit = state.commit.saturating_sub(1);
         }
-        if lost && node.disk.len() > node.disk_snapshot.index && node.disk.pop().is_some() {
-            self.history.push(Event::Disk { node: n, from: node.disk.len() + 1, entries: vec![] });
+        if loses_entry && node.disk_log.len() > node.disk_snapshot.index && node.disk_log.pop().is_some() {
+            self.history.push(Event::Disk { node: n, from: node.disk_log.len() + 1, entries: vec![] });
         }
         self.step(n);
     }

@@ -1,4 +1,4 @@
-//! A history in full, and its replay through the checks.
+//! A complete history of events, and its replay through the checks.
 
 use whitewater_check::checks::{self, Checks};
 use whitewater_check::membership::Membership;
@@ -7,24 +7,24 @@ use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
 
-/// All that can be seen of a replica after a step.
+/// The observable state of a node after a step.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct State {
     pub(crate) role: Role,
     pub(crate) term: Term,
     pub(crate) commit: usize,
     pub(crate) applied: usize,
-    /// The whole log, and how much of it a snapshot stands for.
+    /// The whole log, and the number of its entries that the snapshot covers.
     pub(crate) log: Vec<Entry>,
-    pub(crate) covered: usize,
-    pub(crate) changed: Option<usize>,
-    /// By peer: match and next index.
+    pub(crate) snapshot_index: usize,
+    pub(crate) changed_from: Option<usize>,
+    /// The match index and next index of each peer.
     pub(crate) progress: Vec<(usize, usize)>,
-    /// The configuration that it uses, if its cluster changes the members.
+    /// The active configuration, if the cluster has membership changes.
     pub(crate) members: Option<Membership>,
 }
 
-/// One event of a history; the node is a position.
+/// One event of a history. Nodes are identified by their zero-based index.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
     Start(usize, State),
@@ -33,12 +33,12 @@ pub(crate) enum Event {
     Sent {
         from: usize,
         to: usize,
-        brief: MessageInfo,
+        message: MessageInfo,
     },
     Received {
         node: usize,
         from: usize,
-        brief: MessageInfo,
+        message: MessageInfo,
     },
     HardState {
         node: usize,
@@ -50,8 +50,8 @@ pub(crate) enum Event {
         from: usize,
         entries: Vec<Entry>,
     },
-    /// A disk has a snapshot that stands for `log`, and after it these entries, of which those from an index on were
-    /// written with it.
+    /// A snapshot covering `log` becomes durable, followed by `tail`. The entries from index `from` on
+    /// are written with it.
     DiskSnapshot {
         node: usize,
         log: Vec<Entry>,
@@ -64,7 +64,7 @@ pub(crate) enum Event {
         command: Option<Command>,
         hash: u64,
     },
-    /// A state machine is put into the state of a snapshot up to `index`, which has applied so far.
+    /// A node restores a snapshot up to `index`, whose state has the given applied index and hash.
     Restored {
         node: usize,
         index: usize,
@@ -74,16 +74,16 @@ pub(crate) enum Event {
 }
 
 /// The last index and term of a log.
-pub(crate) fn end(log: &[Entry]) -> (Index, Term) {
+pub(crate) fn last_index_and_term(log: &[Entry]) -> (Index, Term) {
     (log.len() as Index, log.last().map_or(0, |last| last.term))
 }
 
-/// What was violated first, and at which event (counted from 1).
+/// The first violations, each with the number of its event (counted from 1).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Verdict {
-    pub(crate) outcome: Option<(Property, usize)>,
+    pub(crate) safety_violation: Option<(Property, usize)>,
     /// Sorted by property.
-    pub(crate) early: Vec<(Property, usize)>,
+    pub(crate) invariant_violations: Vec<(Property, usize)>,
 }
 
 impl Observe for State {
@@ -94,17 +94,17 @@ impl Observe for State {
             commit_index: self.commit as Index,
             last_applied: self.applied as Index,
             last_index: self.log.len() as Index,
-            changed_from: self.changed.map(|from| from as Index),
+            changed_from: self.changed_from.map(|from| from as Index),
         }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        assert!(index as usize > self.covered, "nobody has [{index}] any more");
+        assert!(index as usize > self.snapshot_index, "nobody has [{index}] any more");
         self.log[index as usize - 1]
     }
 
     fn snapshot(&self) -> (Index, Term) {
-        end(&self.log[..self.covered])
+        last_index_and_term(&self.log[..self.snapshot_index])
     }
 
     fn seen(&mut self) {}
@@ -124,27 +124,30 @@ pub(crate) fn replay(nodes: usize, history: &[Event]) -> Verdict {
     replay_with(None, nodes, history)
 }
 
-/// The checks' verdict on the history of a cluster that changes its members, if it has founders.
-pub(crate) fn replay_with(founders: Option<Membership>, nodes: usize, history: &[Event]) -> Verdict {
+/// Like `replay`, but enables membership changes if an initial configuration is given.
+pub(crate) fn replay_with(initial_config: Option<Membership>, nodes: usize, history: &[Event]) -> Verdict {
     let mut checks = Checks::new();
     checks.reset(nodes as u32);
-    founders.into_iter().for_each(|founders| checks.begin_with(founders));
-    ask_for_all(&mut checks, history);
+    initial_config.into_iter().for_each(|initial_config| checks.set_initial_members(initial_config));
+    invoke_all_commands(&mut checks, history);
     for (i, event) in history.iter().enumerate() {
-        tell(&mut checks, i + 1, event);
+        report_event(&mut checks, i + 1, event);
     }
     let findings = checks.findings();
-    let mut early: Vec<_> = findings
+    let mut invariant_violations: Vec<_> = findings
         .early()
         .iter()
-        .map(|early| (early.finding.property, early.finding.at.step as usize))
+        .map(|invariant| (invariant.finding.property, invariant.finding.at.step as usize))
         .collect();
-    early.sort_unstable();
-    Verdict { outcome: findings.outcome().map(|found| (found.property, found.at.step as usize)), early }
+    invariant_violations.sort_unstable();
+    Verdict {
+        safety_violation: findings.outcome().map(|finding| (finding.property, finding.at.step as usize)),
+        invariant_violations,
+    }
 }
 
-/// Clients have asked for every command before the history begins: what they are told is judged elsewhere.
-fn ask_for_all(checks: &mut Checks, history: &[Event]) {
+/// Invokes every command before the history begins. Client replies are tested elsewhere.
+fn invoke_all_commands(checks: &mut Checks, history: &[Event]) {
     let command = |event: &Event| match event {
         Event::Applied { command, .. } => *command,
         Event::Start(..)
@@ -157,22 +160,22 @@ fn ask_for_all(checks: &mut Checks, history: &[Event]) {
         | Event::DiskSnapshot { .. }
         | Event::Restored { .. } => None,
     };
-    let last = history.iter().filter_map(command).map(Command::serial).max().unwrap_or(0);
-    for serial in 1..=last {
+    let last_serial = history.iter().filter_map(command).map(Command::serial).max().unwrap_or(0);
+    for serial in 1..=last_serial {
         let command = Command::new(0, serial);
         checks.invoked(At::default(), command, Operation::Put { key: 0, value: command.word() });
     }
 }
 
-fn tell(checks: &mut Checks, step: usize, event: &Event) {
+fn report_event(checks: &mut Checks, step: usize, event: &Event) {
     let node = |node: usize| NodeId(node as u8);
     let at = |n: usize| At { time: step as u64 * 1000, step: step as u32, node: node(n) };
     match event {
         Event::Start(n, state) => checks.started(at(*n), state),
         Event::Step(n, state) => checks.stepped(at(*n), state),
         Event::Crash(n) => checks.crashed(at(*n)),
-        Event::Sent { from, to, brief } => checks.sent(at(*from), node(*to), brief),
-        Event::Received { node: n, from, brief } => checks.received(at(*n), node(*from), brief),
+        Event::Sent { from, to, message } => checks.sent(at(*from), node(*to), message),
+        Event::Received { node: n, from, message } => checks.received(at(*n), node(*from), message),
         Event::HardState { node: n, term, vote } => {
             checks.durable(at(*n), Some((*term, vote.map(node))), None);
         }
@@ -181,7 +184,7 @@ fn tell(checks: &mut Checks, step: usize, event: &Event) {
         }
         Event::DiskSnapshot { node: n, log, tail, from } => {
             let suffix = from.map(|from| (from as Index, &tail[from - log.len() - 1..]));
-            checks.durable_snapshot(at(*n), end(log), suffix, tail);
+            checks.durable_snapshot(at(*n), last_index_and_term(log), suffix, tail);
         }
         Event::Restored { node: n, index, applied, hash } => {
             let state = checks::State { applied: *applied as Index, hash: *hash };

@@ -1,31 +1,31 @@
-//! The checks against a slow, obvious judge on random small histories, legal and illegal.
+//! Compares the checks with a slow reference checker on small random histories, valid and invalid.
 //!
-//! The judge keeps the whole history and compares everything with everything. It must agree with the checks
-//! about which outcome property is violated first and at which event, and for every early property at which
-//! event it is first violated. Legal histories must pass both.
+//! The reference keeps the whole history and compares all pairs of observations. Both must agree on
+//! the first safety violation and its event, and on the first event that violates each protocol
+//! invariant. Valid histories must pass both.
 
 mod cluster;
 mod history;
-mod judge;
 mod members;
+mod reference;
 
-use cluster::{Cluster, Flaw, Op};
+use cluster::{Bug, Cluster, Op};
 use history::{Event, Verdict, replay};
-use judge::{judge, named};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use reference::{reference_verdict, unambiguous_prefix};
 use whitewater_check::property::Property;
 
-fn ops(most: usize) -> impl Strategy<Value = Vec<Op>> {
-    prop::collection::vec(any::<Op>(), 0..most)
+fn ops(max_len: usize) -> impl Strategy<Value = Vec<Op>> {
+    prop::collection::vec(any::<Op>(), 0..max_len)
 }
 
-/// The history of a cluster that goes through the ops, with at most one flaw; of one that takes snapshots, as far as
-/// these name logs.
-fn play(nodes: usize, compacts: bool, flaw: Option<Flaw>, ops: &[Op]) -> Vec<Event> {
-    let mut cluster = Cluster::new(nodes, compacts, flaw);
+/// Runs the operations on a model cluster with at most one bug, and returns its history. With
+/// snapshots, the history ends where they stop identifying a unique log.
+fn generate_history(nodes: usize, takes_snapshots: bool, bug: Option<Bug>, ops: &[Op]) -> Vec<Event> {
+    let mut cluster = Cluster::new(nodes, takes_snapshots, bug);
     ops.iter().for_each(|&op| cluster.apply(op));
-    named(nodes, &cluster.history).to_vec()
+    unambiguous_prefix(nodes, &cluster.history).to_vec()
 }
 
 proptest! {
@@ -34,47 +34,47 @@ proptest! {
     })]
 
     #[test]
-    fn legal_histories_pass_both(nodes in 1..6usize, compacts: bool, ops in ops(120)) {
-        let history = play(nodes, compacts, None, &ops);
-        prop_assert_eq!(judge(nodes, &history), Verdict::default());
+    fn valid_histories_pass_checks_and_reference(nodes in 1..6usize, takes_snapshots: bool, ops in ops(120)) {
+        let history = generate_history(nodes, takes_snapshots, None, &ops);
+        prop_assert_eq!(reference_verdict(nodes, &history), Verdict::default());
         prop_assert_eq!(replay(nodes, &history), Verdict::default());
     }
 
     #[test]
-    fn illegal_histories_are_judged_alike(
+    fn checks_and_reference_agree_on_invalid_histories(
         nodes in 1..6usize,
-        compacts: bool,
-        flaw in prop::sample::select(&Flaw::ALL[..]),
+        takes_snapshots: bool,
+        bug in prop::sample::select(&Bug::ALL[..]),
         ops in ops(120),
     ) {
-        let history = play(nodes, compacts, Some(flaw), &ops);
-        prop_assert_eq!(judge(nodes, &history), replay(nodes, &history));
+        let history = generate_history(nodes, takes_snapshots, Some(bug), &ops);
+        prop_assert_eq!(reference_verdict(nodes, &history), replay(nodes, &history));
     }
 }
 
-/// A number between 0 and 255 after the other, the same ones every time.
-fn draws() -> impl FnMut() -> u8 {
-    let mut draw = 1u64;
+/// A deterministic generator of pseudo-random bytes.
+fn random_bytes() -> impl FnMut() -> u8 {
+    let mut rng_state = 1u64;
     move || {
-        draw = draw.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (draw >> 33) as u8
+        rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (rng_state >> 33) as u8
     }
 }
 
-/// What a snapshot does to a node: stored with entries after it, or without; restored; recovered; in the place of a log
-/// that was behind, or that conflicts.
-fn snapshots_do(history: &[Event], nodes: usize) -> [usize; 6] {
-    let mut did = [0; 6];
+/// Counts snapshot events: persisted with a tail, persisted without one, restored, recovered at a
+/// start, installed over a shorter log, and installed over a conflicting log.
+fn count_snapshot_events(history: &[Event], nodes: usize) -> [usize; 6] {
+    let mut counts = [0; 6];
     let mut logs = vec![vec![]; nodes];
     for event in history {
         match event {
-            Event::DiskSnapshot { tail, .. } => did[usize::from(tail.is_empty())] += 1,
-            Event::Restored { .. } => did[2] += 1,
-            Event::Start(_, state) => did[3] += usize::from(state.covered > 0),
-            Event::Step(n, state) if state.changed == Some(state.covered + 1) => {
-                let cut = !state.log.starts_with(&logs[*n]);
-                did[4] += usize::from(state.covered > logs[*n].len());
-                did[5] += usize::from(cut && state.log.len() == state.covered);
+            Event::DiskSnapshot { tail, .. } => counts[usize::from(tail.is_empty())] += 1,
+            Event::Restored { .. } => counts[2] += 1,
+            Event::Start(_, state) => counts[3] += usize::from(state.snapshot_index > 0),
+            Event::Step(n, state) if state.changed_from == Some(state.snapshot_index + 1) => {
+                let is_replaced = !state.log.starts_with(&logs[*n]);
+                counts[4] += usize::from(state.snapshot_index > logs[*n].len());
+                counts[5] += usize::from(is_replaced && state.log.len() == state.snapshot_index);
             }
             Event::Step(..)
             | Event::Crash(_)
@@ -88,46 +88,48 @@ fn snapshots_do(history: &[Event], nodes: usize) -> [usize; 6] {
             logs[*n].clone_from(&state.log);
         }
     }
-    did
+    counts
 }
 
-/// Histories in which a snapshot does nothing would tell nothing about snapshots: over fixed draws of legal ones it does
-/// everything.
+/// Guards against a vacuous comparison: with fixed random input, valid histories contain every kind
+/// of snapshot event.
 #[test]
-fn everything_that_snapshots_do_shows() {
-    let mut next = draws();
-    let mut shown = [0; 6];
+fn generated_histories_cover_every_kind_of_snapshot_event() {
+    let mut next_byte = random_bytes();
+    let mut totals = [0; 6];
     for round in 0..400 {
         let nodes = 2 + round % 4;
-        let ops: Vec<Op> = (0..200).map(|_| [next(), next(), next(), next()]).collect();
-        let did = snapshots_do(&play(nodes, true, None, &ops), nodes);
-        shown.iter_mut().zip(did).for_each(|(shown, did)| *shown += did);
+        let ops: Vec<Op> = (0..200).map(|_| [next_byte(), next_byte(), next_byte(), next_byte()]).collect();
+        let counts = count_snapshot_events(&generate_history(nodes, true, None, &ops), nodes);
+        totals.iter_mut().zip(counts).for_each(|(total, count)| *total += count);
     }
-    assert!(shown.iter().all(|&times| times > 2), "{shown:?}");
+    assert!(totals.iter().all(|&count| count > 2), "{totals:?}");
 }
 
-/// A green comparison means nothing if nothing was violated: over fixed draws every property that needs no
-/// client, no pre-vote, no panic and no settle phase is violated, by the judge's word, and every flaw breaks something.
+/// Guards against a vacuous comparison: with fixed random input, every bug causes a violation, and
+/// every property that the reference checks is violated. It omits those that need clients,
+/// extensions, panics or a recovery phase.
 #[test]
-fn every_property_and_every_flaw_shows() {
-    let mut next = draws();
-    let mut seen = vec![];
-    for flaw in Flaw::ALL {
-        let mut shown = 0;
+fn generated_histories_trigger_every_bug_and_checked_property() {
+    let mut next_byte = random_bytes();
+    let mut violated = vec![];
+    for bug in Bug::ALL {
+        let mut failures = 0;
         for round in 0..80 {
-            let (nodes, compacts) = (2 + round % 4, round / 4 % 2 == 0);
-            let ops: Vec<Op> = (0..200).map(|_| [next(), next(), next(), next()]).collect();
-            let history = play(nodes, compacts, Some(flaw), &ops);
-            let verdict = judge(nodes, &history);
-            assert_eq!(verdict, replay(nodes, &history), "{flaw:?}, round {round}");
-            shown += usize::from(verdict != Verdict::default());
-            seen.extend(verdict.outcome.map(|(property, _)| property));
-            seen.extend(verdict.early.iter().map(|&(property, _)| property));
+            let (nodes, takes_snapshots) = (2 + round % 4, round / 4 % 2 == 0);
+            let ops: Vec<Op> =
+                (0..200).map(|_| [next_byte(), next_byte(), next_byte(), next_byte()]).collect();
+            let history = generate_history(nodes, takes_snapshots, Some(bug), &ops);
+            let verdict = reference_verdict(nodes, &history);
+            assert_eq!(verdict, replay(nodes, &history), "{bug:?}, round {round}");
+            failures += usize::from(verdict != Verdict::default());
+            violated.extend(verdict.safety_violation.map(|(property, _)| property));
+            violated.extend(verdict.invariant_violations.iter().map(|&(property, _)| property));
         }
-        assert!(shown > 0, "{flaw:?} never showed");
+        assert!(failures > 0, "{bug:?} never showed");
     }
     for property in Property::ALL {
-        let elsewhere = [
+        let tested_elsewhere = [
             Property::AcknowledgedMeansKept,
             Property::Linearizability,
             Property::ExactlyOnce,
@@ -145,7 +147,7 @@ fn every_property_and_every_flaw_shows() {
             Property::Panicked,
             Property::Progress,
         ];
-        let judged = !elsewhere.contains(&property);
-        assert_eq!(seen.contains(&property), judged, "{property}");
+        let is_covered = !tested_elsewhere.contains(&property);
+        assert_eq!(violated.contains(&property), is_covered, "{property}");
     }
 }

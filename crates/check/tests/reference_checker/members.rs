@@ -1,32 +1,32 @@
-//! The same for clusters that change their members: the checks must count quorums as a slow judge does, who asks node by
-//! node whether it has entry after entry.
+//! Compares the checks with a slow reference checker on histories with membership changes. The
+//! reference counts quorums node by node and entry by entry.
 
 mod cluster;
-mod judge;
+mod reference;
 
-use crate::draws;
 use crate::history::{Event, Verdict, replay_with};
-use cluster::{Cluster, Flaw, Op};
-use judge::{JUDGED, judge};
+use crate::random_bytes;
+use cluster::{Bug, Cluster, Op};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use reference::{REFERENCE_PROPERTIES, reference_verdict};
 use whitewater_check::membership::Membership;
 use whitewater_check::property::Property;
 
-/// Machines, of which some begin as members.
+/// The number of nodes. Only some are in the initial configuration.
 const NODES: usize = 6;
 
-fn play(founders: u32, flaw: Option<Flaw>, ops: &[Op]) -> (Membership, Vec<Event>) {
-    let founders = Membership::of_first(founders);
-    let mut cluster = Cluster::new(NODES, founders, flaw);
+fn generate_history(initial: u32, bug: Option<Bug>, ops: &[Op]) -> (Membership, Vec<Event>) {
+    let initial = Membership::of_first(initial);
+    let mut cluster = Cluster::new(NODES, initial, bug);
     ops.iter().for_each(|&op| cluster.apply(op));
-    (founders, cluster.history)
+    (initial, cluster.history)
 }
 
-/// What the checks say about the properties that the slow judge knows.
-fn checked(founders: Membership, history: &[Event]) -> Vec<(Property, usize)> {
-    let Verdict { early, .. } = replay_with(Some(founders), NODES, history);
-    early.into_iter().filter(|(property, _)| JUDGED.contains(property)).collect()
+/// The violations that the checks report, limited to the properties that the reference covers.
+fn reported_violations(initial: Membership, history: &[Event]) -> Vec<(Property, usize)> {
+    let Verdict { invariant_violations: early, .. } = replay_with(Some(initial), NODES, history);
+    early.into_iter().filter(|(property, _)| REFERENCE_PROPERTIES.contains(property)).collect()
 }
 
 fn ops() -> impl Strategy<Value = Vec<Op>> {
@@ -37,38 +37,39 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn legal_changes_pass_both(founders in 1..=4_u32, ops in ops()) {
-        let (founders, history) = play(founders, None, &ops);
-        prop_assert_eq!(judge(founders, NODES, &history), vec![]);
-        prop_assert_eq!(replay_with(Some(founders), NODES, &history), Verdict::default());
+    fn valid_membership_changes_pass_checks_and_reference(initial in 1..=4_u32, ops in ops()) {
+        let (initial, history) = generate_history(initial, None, &ops);
+        prop_assert_eq!(reference_verdict(initial, NODES, &history), vec![]);
+        prop_assert_eq!(replay_with(Some(initial), NODES, &history), Verdict::default());
     }
 
     #[test]
-    fn illegal_changes_are_judged_alike(
-        founders in 1..=4_u32,
-        flaw in prop::sample::select(&Flaw::ALL[..]),
+    fn checks_and_reference_agree_on_invalid_membership_changes(
+        initial in 1..=4_u32,
+        bug in prop::sample::select(&Bug::ALL[..]),
         ops in ops(),
     ) {
-        let (founders, history) = play(founders, Some(flaw), &ops);
-        prop_assert_eq!(judge(founders, NODES, &history), checked(founders, &history));
+        let (initial, history) = generate_history(initial, Some(bug), &ops);
+        prop_assert_eq!(reference_verdict(initial, NODES, &history), reported_violations(initial, &history));
     }
 }
 
-/// A comparison of histories in which nobody is ever wrong would mean nothing.
+/// Guards against a vacuous comparison, in which no history has a violation.
 #[test]
-fn every_flaw_shows_and_every_property_is_violated() {
-    let mut next = draws();
-    let mut seen = vec![];
-    for flaw in Flaw::ALL {
-        let before = seen.len();
+fn generated_changes_trigger_every_bug_and_checked_property() {
+    let mut next_byte = random_bytes();
+    let mut violated = vec![];
+    for bug in Bug::ALL {
+        let count_before = violated.len();
         for round in 0..40 {
-            let ops: Vec<Op> = (0..200).map(|_| [next(), next(), next(), next()]).collect();
-            let (founders, history) = play(1 + round % 4, Some(flaw), &ops);
-            let verdict = judge(founders, NODES, &history);
-            assert_eq!(verdict, checked(founders, &history), "{flaw:?}, round {round}");
-            seen.extend(verdict.iter().map(|&(property, _)| property));
+            let ops: Vec<Op> =
+                (0..200).map(|_| [next_byte(), next_byte(), next_byte(), next_byte()]).collect();
+            let (initial, history) = generate_history(1 + round % 4, Some(bug), &ops);
+            let verdict = reference_verdict(initial, NODES, &history);
+            assert_eq!(verdict, reported_violations(initial, &history), "{bug:?}, round {round}");
+            violated.extend(verdict.iter().map(|&(property, _)| property));
         }
-        assert!(seen.len() > before, "{flaw:?} never showed");
+        assert!(violated.len() > count_before, "{bug:?} never showed");
     }
-    assert!(JUDGED.iter().all(|property| seen.contains(property)), "{seen:?}");
+    assert!(REFERENCE_PROPERTIES.iter().all(|property| violated.contains(property)), "{violated:?}");
 }

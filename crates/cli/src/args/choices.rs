@@ -1,8 +1,8 @@
 //! The values of options with a fixed set of choices. The comments on the variants are their help texts.
 
 use clap::ValueEnum;
-use whitewater_report::failure::Shown;
-use whitewater_report::trace::Form;
+use whitewater_report::failure::TraceMode;
+use whitewater_report::trace::TraceStyle;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Color {
@@ -54,7 +54,7 @@ pub(crate) enum RunFormat {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum SchemaOf {
+pub(crate) enum SchemaKind {
     /// Scenario files
     Scenarios,
     /// The line protocol of --program
@@ -76,7 +76,7 @@ pub(crate) enum SchemaFormat {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ProgressForm {
+pub(crate) enum ProgressMode {
     /// A bar on a terminal, else plain lines; none with --quiet
     Auto,
     /// A bar; plain lines without a terminal
@@ -89,7 +89,7 @@ pub(crate) enum ProgressForm {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Stop {
+pub(crate) enum StopAt {
     /// At the first violation of a protocol invariant or a safety property
     Early,
     /// At the first violation of a safety property
@@ -97,7 +97,7 @@ pub(crate) enum Stop {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Journal {
+pub(crate) enum JournalMode {
     #[value(alias = "true")]
     On,
     #[value(alias = "false")]
@@ -123,12 +123,12 @@ pub(crate) enum Topic {
 }
 
 /// The amount of the trace to show for these options.
-pub(crate) fn shown(trace: Option<Trace>, verbose: bool) -> Shown {
+pub(crate) fn trace_detail(trace: Option<Trace>, verbose: bool) -> TraceMode {
     match trace {
-        None if verbose => Shown::LastLines,
-        None => Shown::Story,
-        Some(Trace::None) => Shown::Nothing,
-        Some(Trace::Short) => Shown::All(Form::Short),
-        Some(Trace::Full) => Shown::All(Form::Full),
+        None if verbose => TraceMode::LastLines,
+        None => TraceMode::Story,
+        Some(Trace::None) => TraceMode::Nothing,
+        Some(Trace::Short) => TraceMode::All(TraceStyle::Short),
+        Some(Trace::Full) => TraceMode::All(TraceStyle::Full),
     }
 }

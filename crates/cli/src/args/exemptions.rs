@@ -10,11 +10,11 @@ use whitewater_scenario::scenario::Scenario;
 #[derive(Clone, Debug, Default, ClapArgs)]
 pub(crate) struct ExemptionArgs {
     /// Do not check these properties (see `list properties`); may be repeated
-    #[arg(long, value_parser = waiver, value_delimiter = ',')]
+    #[arg(long, value_parser = parse_waiver, value_delimiter = ',')]
     #[arg(value_name = "PROPERTY", value_hint = ValueHint::Other)]
     waive: Vec<Waiver>,
     /// Accept a failure, given as 'PROPERTY: CAUSE' (-v prints both); may be repeated
-    #[arg(long, value_parser = known_failure, value_name = "FAILURE", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_known_failure, value_name = "FAILURE", value_hint = ValueHint::Other)]
     known_failure: Vec<KnownFailure>,
     /// Treat known failures like any other failure
     #[arg(long)]
@@ -26,43 +26,48 @@ pub(crate) struct ExemptionArgs {
 
 impl ExemptionArgs {
     /// Returns true if one of the options was given.
-    pub(crate) fn any(&self) -> bool {
+    pub(crate) fn any_given(&self) -> bool {
         !self.waive.is_empty() || !self.known_failure.is_empty() || self.no_known_failures
     }
 
-    /// Adds the exemptions to a scenario. A capsule keeps those that it was recorded with in place of the
+    /// Adds the exemptions to a scenario. A capsule keeps its recorded exemptions instead of taking the
     /// project's, so that it still reproduces.
     pub(crate) fn apply(&self, scenario: Scenario) -> Scenario {
-        let exemptions = if scenario.found().is_some() { self.typed() } else { self.current() };
+        let exemptions = if scenario.recorded_failure().is_some() {
+            self.command_line_exemptions()
+        } else {
+            self.effective()
+        };
         scenario.with_exemptions(&exemptions)
     }
 
     /// The exemptions of the command line and the project file.
-    pub(crate) fn current(&self) -> Exemptions {
-        self.typed().with(&self.project.clone().unwrap_or_default())
+    pub(crate) fn effective(&self) -> Exemptions {
+        self.command_line_exemptions().union(&self.project.clone().unwrap_or_default())
     }
 
-    fn typed(&self) -> Exemptions {
-        let typed = Exemptions::new(self.waive.clone(), self.known_failure.clone());
-        if self.no_known_failures { typed.strict() } else { typed }
+    fn command_line_exemptions(&self) -> Exemptions {
+        let exemptions = Exemptions::new(self.waive.clone(), self.known_failure.clone());
+        if self.no_known_failures { exemptions.strict() } else { exemptions }
     }
 }
 
-fn waiver(property: &str) -> Result<Waiver, String> {
-    Waiver::new(property, "", Source::CommandLine).map_err(|error| explained(&error, property))
+fn parse_waiver(property: &str) -> Result<Waiver, String> {
+    Waiver::new(property, "", Source::CommandLine).map_err(|error| error_message(&error, property))
 }
 
-fn known_failure(text: &str) -> Result<KnownFailure, String> {
+fn parse_known_failure(text: &str) -> Result<KnownFailure, String> {
     let (property, cause) = text
         .split_once(':')
         .ok_or("expected 'PROPERTY: CAUSE'; run the failing command with -v to see both")?;
-    KnownFailure::new(property, cause, "", Source::CommandLine).map_err(|error| explained(&error, property))
+    KnownFailure::new(property, cause, "", Source::CommandLine)
+        .map_err(|error| error_message(&error, property))
 }
 
-fn explained(error: &InvalidExemption, property: &str) -> String {
+fn error_message(error: &InvalidExemption, property: &str) -> String {
     match nearest(property, Property::ALL.into_iter().map(Property::name)) {
-        Some(near) if property.parse::<Property>().is_err() => {
-            format!("unknown property; did you mean `{near}`?")
+        Some(suggestion) if property.parse::<Property>().is_err() => {
+            format!("unknown property; did you mean `{suggestion}`?")
         }
         Some(_) | None => error.to_string(),
     }

@@ -1,8 +1,8 @@
 //! The arguments of `explore`.
 
-use crate::args::groups::{Changes, Results, Threads};
+use crate::args::groups::{OutputArgs, OverrideArgs, Threads};
 use crate::args::runs::ReportDir;
-use crate::args::values::{memory, wall_time};
+use crate::args::values::{parse_memory, parse_wall_time};
 use clap::{Args as ClapArgs, ValueHint};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -37,20 +37,20 @@ pub(crate) struct Explore {
     #[arg(long, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) steps: Option<u8>,
     /// Stop after this duration, such as 10m or 8h
-    #[arg(long = "for", value_parser = wall_time, value_name = "TIME", value_hint = ValueHint::Other)]
+    #[arg(long = "for", value_parser = parse_wall_time, value_name = "TIME", value_hint = ValueHint::Other)]
     pub(crate) limit: Option<Duration>,
     /// Write checkpoints to this file, and resume from it if it exists
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) save: Option<PathBuf>,
     /// Memory limit for stored states, such as 500MB or 8GB
-    #[arg(long, default_value = "4GB", value_parser = memory, value_name = "SIZE", value_hint = ValueHint::Other)]
+    #[arg(long, default_value = "4GB", value_parser = parse_memory, value_name = "SIZE", value_hint = ValueHint::Other)]
     pub(crate) memory: usize,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: OverrideArgs,
     #[command(flatten)]
     pub(crate) threads: Threads,
     #[command(flatten)]
     pub(crate) folder: ReportDir,
     #[command(flatten)]
-    pub(crate) results: Results,
+    pub(crate) results: OutputArgs,
 }

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 /// The settings of GitHub Actions. All are empty outside GitHub Actions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Github {
-    /// Whether annotations are read.
+pub(crate) struct GithubEnv {
+    /// Whether the command runs in GitHub Actions, which parses annotations in the output.
     pub(crate) annotations: bool,
     /// The root folder of the repository.
     pub(crate) workspace: Option<PathBuf>,
@@ -14,14 +14,14 @@ pub(crate) struct Github {
     pub(crate) summary: Option<PathBuf>,
 }
 
-impl Github {
+impl GithubEnv {
     /// Reads the settings from the environment.
-    pub(crate) fn of_process() -> Self {
-        let set = |name| env::var_os(name).filter(|value| !value.is_empty());
+    pub(crate) fn from_env() -> Self {
+        let non_empty_var = |name| env::var_os(name).filter(|value| !value.is_empty());
         Self {
-            annotations: set("GITHUB_ACTIONS").is_some_and(|value| value == "true"),
-            workspace: set("GITHUB_WORKSPACE").map(PathBuf::from),
-            summary: set("GITHUB_STEP_SUMMARY").map(PathBuf::from),
+            annotations: non_empty_var("GITHUB_ACTIONS").is_some_and(|value| value == "true"),
+            workspace: non_empty_var("GITHUB_WORKSPACE").map(PathBuf::from),
+            summary: non_empty_var("GITHUB_STEP_SUMMARY").map(PathBuf::from),
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Options that several commands share.
 
-use crate::args::choices::{Format, RunFormat, Stop};
+use crate::args::choices::{Format, RunFormat, StopAt};
 use crate::args::exemptions::ExemptionArgs;
-use crate::args::values::threads;
+use crate::args::values::parse_threads;
 use crate::project::Project;
 use clap::{Args as ClapArgs, ValueHint};
 use std::num::NonZeroUsize;
@@ -10,13 +10,13 @@ use std::path::PathBuf;
 use std::thread::available_parallelism;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::parse_seed;
-use whitewater_report::subject::Asked;
-use whitewater_scenario::single::together;
+use whitewater_report::subject::CommandOptions;
+use whitewater_scenario::per_node::join_bugs;
 use whitewater_systems::program;
 
 /// What is changed about every scenario.
 #[derive(Clone, Debug, Default, ClapArgs)]
-pub(crate) struct Changes {
+pub(crate) struct OverrideArgs {
     /// Override a scenario field, such as network.loss=0.1; may be repeated
     #[arg(long = "set", value_name = "PATH=VALUE", value_hint = ValueHint::Other)]
     pub(crate) settings: Vec<String>,
@@ -33,23 +33,23 @@ pub(crate) struct Changes {
     pub(crate) project: Option<Box<Project>>,
 }
 
-impl Changes {
+impl OverrideArgs {
     /// The system and the bug that replace those of the scenario.
     pub(crate) fn overrides(&self) -> Overrides {
-        Overrides { system: self.system.clone(), bug: together(&self.bugs) }
+        Overrides { system: self.system.clone(), bug: join_bugs(&self.bugs) }
     }
 
-    /// Returns true if anything is changed.
-    pub(crate) fn any(&self) -> bool {
+    /// Returns true if any option overrides the scenario.
+    pub(crate) fn any_given(&self) -> bool {
         self.system.as_ref().is_some_and(|name| name != program::NAME)
             || !self.bugs.is_empty()
             || !self.settings.is_empty()
-            || self.exemptions.any()
+            || self.exemptions.any_given()
     }
 
-    /// The arguments that a command needs to repeat the same run.
-    pub(crate) fn asked(&self, program: &str) -> Asked {
-        Asked {
+    /// The options needed to print a command that reproduces the run.
+    pub(crate) fn command_options(&self, program: &str) -> CommandOptions {
+        CommandOptions {
             program: program.to_owned(),
             overrides: self.overrides(),
             settings: self.settings.clone(),
@@ -63,7 +63,7 @@ impl Changes {
 #[derive(Clone, Copy, Debug, ClapArgs)]
 pub(crate) struct Threads {
     /// Number of threads [default: one per core]
-    #[arg(short = 'j', long, value_parser = threads, value_name = "N", value_hint = ValueHint::Other)]
+    #[arg(short = 'j', long, value_parser = parse_threads, value_name = "N", value_hint = ValueHint::Other)]
     threads: Option<NonZeroUsize>,
 }
 
@@ -76,7 +76,7 @@ impl Threads {
 
 /// Which scenarios run, and how: for `run` and `fuzz`.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Runs {
+pub(crate) struct RunArgs {
     /// Scenario files, folders, or built-in names such as campaign/small or teaching
     #[arg(required = true, value_name = "SCENARIO|DIR")]
     pub(crate) scenarios: Vec<PathBuf>,
@@ -84,26 +84,26 @@ pub(crate) struct Runs {
     #[arg(short = 'k', long = "only", value_name = "WORD", value_hint = ValueHint::Other)]
     pub(crate) only: Vec<String>,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: OverrideArgs,
     /// When to stop a failing run
-    #[arg(long, value_enum, default_value_t = Stop::Outcome, value_name = "WHEN")]
-    pub(crate) stop: Stop,
+    #[arg(long, value_enum, default_value_t = StopAt::Outcome, value_name = "WHEN")]
+    pub(crate) stop: StopAt,
     #[command(flatten)]
     pub(crate) threads: Threads,
     #[command(flatten)]
-    pub(crate) results: RunResults,
+    pub(crate) results: RunOutputArgs,
 }
 
-impl Runs {
-    /// The arguments that a command needs to repeat the same run.
-    pub(crate) fn asked(&self, program: &str) -> Asked {
-        Asked { stop_early: self.stop == Stop::Early, ..self.changes.asked(program) }
+impl RunArgs {
+    /// The options needed to print a command that reproduces the run.
+    pub(crate) fn command_options(&self, program: &str) -> CommandOptions {
+        CommandOptions { stop_early: self.stop == StopAt::Early, ..self.changes.command_options(program) }
     }
 }
 
 /// Where the results of runs go, and in which form.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct RunResults {
+pub(crate) struct RunOutputArgs {
     /// Output format; on GitHub Actions, annotations are added automatically
     #[arg(long, value_enum, default_value_t = RunFormat::Human)]
     pub(crate) format: RunFormat,
@@ -114,7 +114,7 @@ pub(crate) struct RunResults {
 
 /// Where results go, and in which form.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Results {
+pub(crate) struct OutputArgs {
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub(crate) format: Format,
@@ -125,7 +125,7 @@ pub(crate) struct Results {
 
 /// One run.
 #[derive(Clone, Debug, ClapArgs)]
-pub(crate) struct Which {
+pub(crate) struct RunSelector {
     /// A capsule (a saved failing run) or a scenario
     #[arg(value_name = "CAPSULE|SCENARIO", value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
@@ -133,21 +133,21 @@ pub(crate) struct Which {
     #[arg(long, value_parser = parse_seed, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) seed: Option<u64>,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: OverrideArgs,
 }
 
-impl Which {
-    /// Returns true if this is another run than the one that the file describes.
-    pub(crate) fn changes(&self) -> bool {
-        self.seed.is_some() || self.changes.any()
+impl RunSelector {
+    /// Returns true if a seed or an override makes the run differ from the one in the file.
+    pub(crate) fn has_overrides(&self) -> bool {
+        self.seed.is_some() || self.changes.any_given()
     }
 }
 
 /// One run, and the file that shows it.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct OneRun {
+pub(crate) struct SingleRunArgs {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: RunSelector,
     /// The file to write; - is standard output
     #[arg(short, long, default_value = "-", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: PathBuf,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 pub(crate) struct Init {
     /// Name of the crate, its folder and the system: a to z, 0 to 9 and dashes, beginning with a letter
-    #[arg(value_parser = crate_name, value_hint = ValueHint::Other)]
+    #[arg(value_parser = parse_crate_name, value_hint = ValueHint::Other)]
     pub(crate) name: String,
     /// Use Whitewater from this Git repository
     #[arg(long, value_name = "URL", value_hint = ValueHint::Url, conflicts_with = "path")]
@@ -17,15 +17,15 @@ pub(crate) struct Init {
 }
 
 /// Checks the name for a new crate.
-fn crate_name(text: &str) -> Result<String, String> {
-    let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    if !text.starts_with(|first: char| first.is_ascii_lowercase()) || !text.bytes().all(plain) {
+fn parse_crate_name(text: &str) -> Result<String, String> {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    if !text.starts_with(|first: char| first.is_ascii_lowercase()) || !text.bytes().all(is_allowed) {
         return Err("use a to z, 0 to 9 and dashes, beginning with a letter, such as my-raft".to_owned());
     }
-    let owner = match text {
+    let reason = match text {
         "build" | "deps" | "examples" | "incremental" => "Cargo reserves this name",
         _ if text.starts_with("whitewater") => "names that start with `whitewater` are reserved",
         _ => return Ok(text.to_owned()),
     };
-    Err(format!("{owner}; choose another name, such as my-raft"))
+    Err(format!("{reason}; choose another name, such as my-raft"))
 }

@@ -1,4 +1,4 @@
-//! The command line: one type for each command, with its help texts. The work of each command is in its own module.
+//! Command-line arguments and help texts, one type per command. The commands are implemented in `commands`.
 
 pub(crate) mod choices;
 mod examples;
@@ -15,16 +15,16 @@ mod tools;
 mod values;
 
 pub(crate) use explore::Explore;
-pub(crate) use github::Github;
-pub(crate) use groups::{Changes, OneRun, Runs, Which};
+pub(crate) use github::GithubEnv;
+pub(crate) use groups::{OverrideArgs, RunArgs, RunSelector, SingleRunArgs};
 pub(crate) use init::Init;
-pub(crate) use runs::{Export, ExportForm, Fuzz, Merge, Replay, Report, Run, Shrink, Why};
+pub(crate) use runs::{Export, ExportFormat, Fuzz, Merge, Replay, Report, Run, Shrink, Why};
 pub(crate) use test::Test;
-pub(crate) use tools::{CAMPAIGNS, Check, Completions, Judge, List, New, STORIES, Schema, Zoo};
+pub(crate) use tools::{CAMPAIGN_DIR, Check, Completions, EXPLAINED_RUNS, Judge, List, New, Schema, Zoo};
 
 pub(crate) use values::Seeds;
 
-use crate::args::choices::{Color, ProgressForm};
+use crate::args::choices::{Color, ProgressMode};
 use crate::args::project::ProjectFlags;
 use crate::project::Project;
 use crate::timeouts::Timeouts;
@@ -40,19 +40,19 @@ pub(crate) struct Args {
     #[command(subcommand)]
     pub(crate) command: Command,
     #[command(flatten)]
-    pub(crate) common: Common,
+    pub(crate) common: GlobalArgs,
 }
 
 /// What every command takes.
 #[derive(Debug, ClapArgs)]
 #[command(next_help_heading = "Global options")]
-pub(crate) struct Common {
+pub(crate) struct GlobalArgs {
     /// When to use colour; `auto` honours NO_COLOR and CLICOLOR_FORCE
     #[arg(long, global = true, value_enum, default_value_t = Color::Auto, value_name = "WHEN")]
     pub(crate) color: Color,
     /// How to show progress
-    #[arg(long, global = true, value_enum, default_value_t = ProgressForm::Auto, value_name = "FORM")]
-    pub(crate) progress: ProgressForm,
+    #[arg(long, global = true, value_enum, default_value_t = ProgressMode::Auto, value_name = "FORM")]
+    pub(crate) progress: ProgressMode,
     /// Print only failures, skips and the summary
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub(crate) quiet: bool,
@@ -80,7 +80,7 @@ pub(crate) struct Common {
     pub(crate) scratch_regressions: Option<PathBuf>,
     /// What GitHub Actions around the command expects
     #[arg(skip)]
-    pub(crate) github: Github,
+    pub(crate) github: GithubEnv,
 }
 
 #[derive(Debug, Subcommand)]
@@ -136,8 +136,8 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Returns true if results are known before the command ends, so that an interrupt has something to keep.
-    pub(crate) fn has_results_on_the_way(&self) -> bool {
+    /// Returns true if the command has partial results that are worth saving on an interrupt.
+    pub(crate) fn has_partial_results(&self) -> bool {
         matches!(
             self,
             Self::Test(_)
@@ -151,11 +151,12 @@ impl Command {
     }
 
     /// Returns true if the command needs the system under test.
-    pub(crate) fn runs_a_system(&mut self) -> bool {
+    pub(crate) fn needs_system(&mut self) -> bool {
         let has_results = |folder: &Path| {
             ["summary.json", "latest/summary.json", "zoo.json"].iter().any(|file| folder.join(file).is_file())
         };
-        self.changes().is_some() && !matches!(self, Self::Report(report) if has_results(&report.which.file))
+        self.override_args().is_some()
+            && !matches!(self, Self::Report(report) if has_results(&report.which.file))
     }
 
     /// The folder to which the command writes capsules and reports.
@@ -206,8 +207,8 @@ impl Command {
         }
     }
 
-    /// What is changed about scenarios, if the command runs scenarios.
-    pub(crate) fn changes(&mut self) -> Option<&mut Changes> {
+    /// The scenario overrides, if the command runs scenarios.
+    pub(crate) fn override_args(&mut self) -> Option<&mut OverrideArgs> {
         match self {
             Self::Run(run) => Some(&mut run.runs.changes),
             Self::Fuzz(fuzz) => Some(&mut fuzz.runs.changes),
@@ -231,9 +232,9 @@ impl Command {
     }
 }
 
-/// The name of the program, for commands in the output.
-pub(crate) fn program(first: Option<&OsString>) -> String {
-    let name = first.and_then(|path| Path::new(path).file_stem()).map(|name| name.to_string_lossy());
+/// The name of this executable, for the commands that the output suggests.
+pub(crate) fn program_name(argv0: Option<&OsString>) -> String {
+    let name = argv0.and_then(|path| Path::new(path).file_stem()).map(|name| name.to_string_lossy());
     name.map_or_else(|| "whitewater".to_owned(), |name| name.into_owned())
 }
 
@@ -243,14 +244,14 @@ mod tests {
     use clap::CommandFactory;
 
     #[test]
-    fn the_arguments_do_not_contradict_each_other() {
+    fn clap_definition_is_valid() {
         Args::command().debug_assert();
     }
 
     #[test]
-    fn lines_to_paste_name_the_program_and_not_its_folder() {
-        assert_eq!(program(Some(&"./target/release/whitewater".into())), "whitewater");
-        assert_eq!(program(Some(&"mine".into())), "mine");
-        assert_eq!(program(None), "whitewater");
+    fn program_name_omits_the_directory() {
+        assert_eq!(program_name(Some(&"./target/release/whitewater".into())), "whitewater");
+        assert_eq!(program_name(Some(&"mine".into())), "mine");
+        assert_eq!(program_name(None), "whitewater");
     }
 }

@@ -1,28 +1,28 @@
-//! The arguments of the commands that run something, or show a run.
+//! The arguments of the commands that run scenarios or display a run.
 
-use crate::args::choices::{Journal, ShrinkFormat, Trace};
-use crate::args::groups::{OneRun, Results, RunResults, Runs, Threads, Which};
-use crate::args::shard::shard;
-use crate::args::values::{Seeds, seeds, wall_time};
+use crate::args::choices::{JournalMode, ShrinkFormat, Trace};
+use crate::args::groups::{OutputArgs, RunArgs, RunOutputArgs, RunSelector, SingleRunArgs, Threads};
+use crate::args::shard::parse_shard;
+use crate::args::values::{Seeds, parse_seeds, parse_wall_time};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use std::path::PathBuf;
 use std::time::Duration;
 use whitewater_campaign::seeds::parse_seed;
 use whitewater_campaign::shard::Shard;
 
-/// The default number of steps that may be simulated. It takes about five seconds on two threads.
-const BUDGET: u64 = 20_000_000;
+/// The default shrinking budget in simulated steps: about five seconds on two threads.
+const SHRINK_BUDGET: u64 = 20_000_000;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Run {
     #[command(flatten)]
-    pub(crate) runs: Runs,
+    pub(crate) runs: RunArgs,
     /// Seed, decimal or 0x hexadecimal [default: the scenario's]
     #[arg(long, value_parser = parse_seed, conflicts_with = "seeds", value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) seed: Option<u64>,
     /// Seeds per scenario: a count (200), an inclusive range (1-10 or 1..10), a list (1,5,20-30), or `new` for
     /// 1,000 from a random first seed
-    #[arg(long, value_parser = seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
     pub(crate) seeds: Option<Seeds>,
     /// Print the trace of single-seed runs and of failures [default: only explain failures]
     #[arg(long, value_enum, value_name = "FORM")]
@@ -44,20 +44,20 @@ pub(crate) struct Run {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Fuzz {
     #[command(flatten)]
-    pub(crate) runs: Runs,
+    pub(crate) runs: RunArgs,
     /// Run one seed, decimal or 0x hexadecimal
     #[arg(long, value_parser = parse_seed, conflicts_with = "seeds", value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) seed: Option<u64>,
     /// Seeds per scenario: a count (200), an inclusive range (1-10 or 1..10), a list (1,5,20-30), or `new` for
     /// a random first seed [default: 1000; unlimited with --for]
-    #[arg(long, value_parser = seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
     pub(crate) seeds: Option<Seeds>,
     /// Stop starting new runs after this duration, such as 90s, 8h or 1h30m
-    #[arg(long = "for", value_parser = wall_time, value_name = "TIME", value_hint = ValueHint::Other)]
+    #[arg(long = "for", value_parser = parse_wall_time, value_name = "TIME", value_hint = ValueHint::Other)]
     pub(crate) limit: Option<Duration>,
     /// Run shard M of N (every Nth seed); `auto` detects it on Slurm, CircleCI, Buildkite or GitLab, and
     /// `auto/N` on Kubernetes
-    #[arg(long, value_parser = shard, value_name = "M/N", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_shard, value_name = "M/N", value_hint = ValueHint::Other)]
     pub(crate) shard: Option<Shard>,
     /// Resume an interrupted campaign, if there is one and the system is unchanged
     #[arg(long)]
@@ -72,8 +72,8 @@ pub(crate) struct Fuzz {
     #[arg(long)]
     pub(crate) no_shrink: bool,
     /// Record the seed that each thread is running, in case the process dies
-    #[arg(long, value_enum, default_value_t = Journal::On, value_name = "WHEN")]
-    pub(crate) journal: Journal,
+    #[arg(long, value_enum, default_value_t = JournalMode::On, value_name = "WHEN")]
+    pub(crate) journal: JournalMode,
     #[command(flatten)]
     pub(crate) folder: ReportDir,
 }
@@ -86,7 +86,7 @@ pub(crate) struct Merge {
     #[command(flatten)]
     pub(crate) folder: ReportDir,
     #[command(flatten)]
-    pub(crate) results: RunResults,
+    pub(crate) results: RunOutputArgs,
 }
 
 /// Where a campaign leaves its files.
@@ -100,7 +100,7 @@ pub(crate) struct ReportDir {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Replay {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: RunSelector,
     /// Show the trace of the run [default: the last steps]
     #[arg(long, value_enum, value_name = "FORM")]
     pub(crate) trace: Option<Trace>,
@@ -122,18 +122,18 @@ pub(crate) struct Replay {
     #[arg(conflicts_with_all = ["trace", "to", "break_at", "exec", "interactive"])]
     pub(crate) pause_at: Option<u32>,
     #[command(flatten)]
-    pub(crate) results: Results,
+    pub(crate) results: OutputArgs,
 }
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Shrink {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: RunSelector,
     /// The capsule to write [default: the input if it is a capsule, otherwise a new file in reports/shrunk]
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,
     /// Max steps to simulate; each cluster start also uses part of the budget
-    #[arg(long, default_value_t = BUDGET, value_name = "STEPS", value_hint = ValueHint::Other)]
+    #[arg(long, default_value_t = SHRINK_BUDGET, value_name = "STEPS", value_hint = ValueHint::Other)]
     pub(crate) budget: u64,
     #[command(flatten)]
     pub(crate) threads: Threads,
@@ -145,15 +145,15 @@ pub(crate) struct Shrink {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Why {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: RunSelector,
     #[command(flatten)]
-    pub(crate) results: Results,
+    pub(crate) results: OutputArgs,
 }
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Report {
     #[command(flatten)]
-    pub(crate) which: Which,
+    pub(crate) which: RunSelector,
     /// The file to write; - is standard output [default: NAME.html, named after the input]
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,
@@ -163,13 +163,13 @@ pub(crate) struct Report {
 pub(crate) struct Export {
     /// Output format
     #[arg(value_enum)]
-    pub(crate) form: ExportForm,
+    pub(crate) form: ExportFormat,
     #[command(flatten)]
-    pub(crate) run: OneRun,
+    pub(crate) run: SingleRunArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ExportForm {
+pub(crate) enum ExportFormat {
     /// The trace format of Perfetto and chrome://tracing, with a process for each node
     ChromeTrace,
     /// The full trace, one JSON object per line

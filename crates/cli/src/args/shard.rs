@@ -1,68 +1,77 @@
-//! The value of `--shard`: which share of a campaign this machine runs. `auto` takes it from the engine that starts many
-//! machines: each of them sets variables of its own.
+//! Parses `--shard`, the share of a campaign that this machine runs. `auto` reads it from the
+//! environment variables of the CI system or job scheduler.
 
 use whitewater_campaign::shard::Shard;
-use whitewater_report::words::grouped;
+use whitewater_report::format::format_number;
 
-/// An engine that numbers its machines.
-struct Engine {
+/// A CI system or job scheduler that numbers its parallel jobs.
+struct Scheduler {
     name: &'static str,
-    /// The variable with the number of this machine, and that of the first one.
-    number: (&'static str, u64),
-    /// The variable with the number of machines, if there is one.
-    count: Option<&'static str>,
+    /// The environment variable with this job's index, and the index of the first job.
+    index_var: (&'static str, u64),
+    /// The environment variable with the number of jobs, if there is one.
+    count_var: Option<&'static str>,
 }
 
-/// The engines, the more special ones first.
-const ENGINES: [Engine; 5] = [
-    Engine { name: "Slurm", number: ("SLURM_ARRAY_TASK_ID", 1), count: Some("SLURM_ARRAY_TASK_COUNT") },
-    Engine { name: "Kubernetes", number: ("JOB_COMPLETION_INDEX", 0), count: None },
-    Engine { name: "CircleCI", number: ("CIRCLE_NODE_INDEX", 0), count: Some("CIRCLE_NODE_TOTAL") },
-    Engine {
-        name: "Buildkite",
-        number: ("BUILDKITE_PARALLEL_JOB", 0),
-        count: Some("BUILDKITE_PARALLEL_JOB_COUNT"),
+/// The supported schedulers, most specific first.
+const SCHEDULERS: [Scheduler; 5] = [
+    Scheduler {
+        name: "Slurm",
+        index_var: ("SLURM_ARRAY_TASK_ID", 1),
+        count_var: Some("SLURM_ARRAY_TASK_COUNT"),
     },
-    Engine { name: "GitLab", number: ("CI_NODE_INDEX", 1), count: Some("CI_NODE_TOTAL") },
+    Scheduler { name: "Kubernetes", index_var: ("JOB_COMPLETION_INDEX", 0), count_var: None },
+    Scheduler { name: "CircleCI", index_var: ("CIRCLE_NODE_INDEX", 0), count_var: Some("CIRCLE_NODE_TOTAL") },
+    Scheduler {
+        name: "Buildkite",
+        index_var: ("BUILDKITE_PARALLEL_JOB", 0),
+        count_var: Some("BUILDKITE_PARALLEL_JOB_COUNT"),
+    },
+    Scheduler { name: "GitLab", index_var: ("CI_NODE_INDEX", 1), count_var: Some("CI_NODE_TOTAL") },
 ];
 
-/// Parses `M/N`, `auto`, or `auto/N` for an engine that does not say how many machines there are.
-pub(crate) fn shard(text: &str) -> Result<Shard, String> {
-    let shard = shard_in(text, |name| std::env::var(name).ok())?;
-    match shard.of() <= Shard::MAX_COUNT {
+/// Parses `M/N`, `auto`, or `auto/N` for a scheduler that does not export the job count.
+pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
+    let shard = parse_shard_with_env(text, |name| std::env::var(name).ok())?;
+    match shard.total() <= Shard::MAX_COUNT {
         true => Ok(shard),
-        false => Err(format!("a campaign has at most {} shards", grouped(Shard::MAX_COUNT))),
+        false => Err(format!("a campaign has at most {} shards", format_number(Shard::MAX_COUNT))),
     }
 }
 
-fn shard_in(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
-    let of = match text.strip_prefix("auto") {
+fn parse_shard_with_env(text: &str, env_var: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
+    let total = match text.strip_prefix("auto") {
         Some("") => None,
         Some(rest) => {
-            let of = rest.strip_prefix('/').and_then(|of| of.parse::<u64>().ok());
-            Some(of.ok_or("expected M/N, auto, or auto/N with the number of shards")?)
+            let total = rest.strip_prefix('/').and_then(|total| total.parse::<u64>().ok());
+            Some(total.ok_or("expected M/N, auto, or auto/N with the number of shards")?)
         }
-        None => return text.parse().map_err(|error: whitewater_campaign::shard::NoShard| error.to_string()),
-    };
-    let started = ENGINES.iter().find_map(|engine| Some((engine, variable(engine.number.0)?)));
-    let Some((Engine { name, number: (place, first), count }, number)) = started else {
-        let known: Vec<&str> = ENGINES.iter().map(|engine| engine.name).collect();
-        return Err(format!("cannot detect the shard; pass M/N (`auto` supports {})", known.join(", ")));
-    };
-    let wrong = |what: String| format!("cannot detect the shard from {name}: {what}");
-    let told = |name: &str, text: &str| text.parse::<u64>().map_err(|_| wrong(format!("{name} is `{text}`")));
-    let of = match (of, count) {
-        (Some(of), _) => of,
-        (None, Some(count)) => {
-            let text = variable(count).ok_or_else(|| wrong(format!("{count} is not set")))?;
-            told(count, &text)?
+        None => {
+            return text
+                .parse()
+                .map_err(|error: whitewater_campaign::shard::ParseShardError| error.to_string());
         }
-        (None, None) => return Err(wrong("the shard count is not available; write auto/N".to_owned())),
     };
-    let number = told(place, &number)?;
-    let shard = number.saturating_add(1).checked_sub(*first).and_then(|number| Shard::new(number, of));
+    let detected = SCHEDULERS.iter().find_map(|scheduler| Some((scheduler, env_var(scheduler.index_var.0)?)));
+    let Some((Scheduler { name, index_var: (index_var, first), count_var }, index)) = detected else {
+        let supported: Vec<&str> = SCHEDULERS.iter().map(|scheduler| scheduler.name).collect();
+        return Err(format!("cannot detect the shard; pass M/N (`auto` supports {})", supported.join(", ")));
+    };
+    let error = |reason: String| format!("cannot detect the shard from {name}: {reason}");
+    let parse_var =
+        |name: &str, text: &str| text.parse::<u64>().map_err(|_| error(format!("{name} is `{text}`")));
+    let total = match (total, count_var) {
+        (Some(total), _) => total,
+        (None, Some(count_var)) => {
+            let text = env_var(count_var).ok_or_else(|| error(format!("{count_var} is not set")))?;
+            parse_var(count_var, &text)?
+        }
+        (None, None) => return Err(error("the shard count is not available; write auto/N".to_owned())),
+    };
+    let index = parse_var(index_var, &index)?;
+    let shard = index.saturating_add(1).checked_sub(*first).and_then(|index| Shard::new(index, total));
     shard.ok_or_else(|| {
-        wrong(format!("{place} is {number}, but the shard count is {of} (numbered from {first})"))
+        error(format!("{index_var} is {index}, but the shard count is {total} (numbered from {first})"))
     })
 }
 
@@ -70,34 +79,37 @@ fn shard_in(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Sha
 mod tests {
     use super::*;
 
-    fn taken(text: &str, variables: &[(&str, &str)]) -> Result<String, String> {
-        let variable = |name: &str| {
-            variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
-        };
-        shard_in(text, variable).map(|shard| shard.to_string())
+    fn parse(text: &str, variables: &[(&str, &str)]) -> Result<String, String> {
+        let env_var =
+            |name: &str| variables.iter().find(|(key, _)| *key == name).map(|(_, value)| (*value).to_owned());
+        parse_shard_with_env(text, env_var).map(|shard| shard.to_string())
     }
 
     #[test]
-    fn each_engine_counts_in_its_own_way() {
+    fn auto_shard_is_detected_for_each_scheduler() {
         for (variables, shard) in [
             ([("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_COUNT", "8")], "3/8"),
             ([("CIRCLE_NODE_INDEX", "0"), ("CIRCLE_NODE_TOTAL", "4")], "1/4"),
             ([("BUILDKITE_PARALLEL_JOB", "3"), ("BUILDKITE_PARALLEL_JOB_COUNT", "4")], "4/4"),
             ([("CI_NODE_INDEX", "4"), ("CI_NODE_TOTAL", "4")], "4/4"),
         ] {
-            assert_eq!(taken("auto", &variables).as_deref(), Ok(shard));
+            assert_eq!(parse("auto", &variables).as_deref(), Ok(shard));
         }
-        assert_eq!(taken("auto/9", &[("JOB_COMPLETION_INDEX", "8")]).as_deref(), Ok("9/9"));
-        assert_eq!(taken("2/3", &[("CI_NODE_INDEX", "1")]).as_deref(), Ok("2/3"));
+        assert_eq!(parse("auto/9", &[("JOB_COMPLETION_INDEX", "8")]).as_deref(), Ok("9/9"));
+        assert_eq!(parse("2/3", &[("CI_NODE_INDEX", "1")]).as_deref(), Ok("2/3"));
     }
 
-    /// One task of an array that is started again is the only one of its array.
+    /// A resubmitted Slurm task is the only task of its array, so its index can exceed the count.
     #[test]
-    fn what_makes_no_sense_is_an_error_that_names_the_variable() {
-        let again = [("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")];
-        assert_eq!(taken("auto/8", &again).as_deref(), Ok("3/8"));
-        for (text, variables, part) in [
-            ("auto", &again[..], "SLURM_ARRAY_TASK_ID is 3, but the shard count is 1 (numbered from 1)"),
+    fn invalid_shard_error_names_its_cause() {
+        let resubmitted = [("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")];
+        assert_eq!(parse("auto/8", &resubmitted).as_deref(), Ok("3/8"));
+        for (text, variables, expected) in [
+            (
+                "auto",
+                &resubmitted[..],
+                "SLURM_ARRAY_TASK_ID is 3, but the shard count is 1 (numbered from 1)",
+            ),
             ("auto", &[("JOB_COMPLETION_INDEX", "1")], "write auto/N"),
             ("auto", &[("CI_NODE_INDEX", "1")], "CI_NODE_TOTAL is not set"),
             ("auto", &[("CI_NODE_INDEX", "x"), ("CI_NODE_TOTAL", "2")], "CI_NODE_INDEX is `x`"),
@@ -110,8 +122,8 @@ mod tests {
             ("auto8", &[], "expected M/N, auto, or auto/N"),
             ("4/3", &[], "is not a shard"),
         ] {
-            let refusal = taken(text, variables).expect_err(text);
-            assert!(refusal.contains(part), "{text}: {refusal}");
+            let error = parse(text, variables).expect_err(text);
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The arguments of `test`.
 
-use crate::args::choices::{Journal, Stop};
-use crate::args::groups::{Changes, RunResults, Runs, Threads};
+use crate::args::choices::{JournalMode, StopAt};
+use crate::args::groups::{OverrideArgs, RunArgs, RunOutputArgs, Threads};
 use crate::args::runs::{Fuzz, ReportDir};
-use crate::args::shard::shard;
-use crate::args::values::seeds;
+use crate::args::shard::parse_shard;
+use crate::args::values::parse_seeds;
 use clap::{Args as ClapArgs, ValueHint};
 use std::path::PathBuf;
 use whitewater_campaign::seeds::parse_seed;
@@ -19,19 +19,19 @@ pub(crate) struct Test {
     #[arg(long, conflicts_with_all = ["budget", "first_seed", "only", "resume"])]
     pub(crate) regressions: bool,
     /// Number of simulated steps to divide among the scenarios [default: the profile's]
-    #[arg(long, value_parser = budget, value_name = "STEPS", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_budget, value_name = "STEPS", value_hint = ValueHint::Other)]
     pub(crate) budget: Option<u64>,
     /// First seed of every scenario, or `new` for a random one [default: 1; new for nightly]
-    #[arg(long, value_parser = first_seed, value_name = "N", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_first_seed, value_name = "N", value_hint = ValueHint::Other)]
     first_seed: Option<FirstSeed>,
     /// Run only scenarios with this word in their file name, with their usual seeds; may be repeated
     #[arg(short = 'k', long, value_name = "WORD", value_hint = ValueHint::Other)]
     pub(crate) only: Vec<String>,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: OverrideArgs,
     /// Run shard M of N (every Nth seed); `auto` detects it on Slurm, CircleCI, Buildkite or GitLab, and
     /// `auto/N` on Kubernetes
-    #[arg(long, value_parser = shard, value_name = "M/N", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_shard, value_name = "M/N", value_hint = ValueHint::Other)]
     pub(crate) shard: Option<Shard>,
     /// Resume an interrupted test, if there is one and the system is unchanged
     #[arg(long)]
@@ -48,33 +48,33 @@ pub(crate) struct Test {
     #[command(flatten)]
     pub(crate) threads: Threads,
     #[command(flatten)]
-    pub(crate) results: RunResults,
+    pub(crate) results: RunOutputArgs,
     #[command(flatten)]
     pub(crate) folder: ReportDir,
 }
 
 impl Test {
-    /// The first seed, and whether it is random. `varies` is the profile's choice.
-    pub(crate) fn first_seed(&self, varies: bool) -> (u64, bool) {
+    /// Returns the first seed and whether it is random. `random_by_default` is the profile's default.
+    pub(crate) fn first_seed(&self, random_by_default: bool) -> (u64, bool) {
         match self.first_seed {
             Some(FirstSeed::Fixed(seed)) => (seed, false),
-            None if !varies => (1, false),
+            None if !random_by_default => (1, false),
             Some(FirstSeed::Random) | None => {
-                (seeds("new").expect("`new` is valid").range(None).first(), true)
+                (parse_seeds("new").expect("`new` is valid").range(None).first(), true)
             }
         }
     }
 
     /// The equivalent arguments of `fuzz` for these scenarios, without seeds.
-    pub(crate) fn campaign(&self, scenarios: Vec<PathBuf>) -> Fuzz {
+    pub(crate) fn fuzz_args(&self, scenarios: Vec<PathBuf>) -> Fuzz {
         Fuzz {
-            runs: Runs {
+            runs: RunArgs {
                 scenarios,
                 only: Vec::new(),
                 changes: self.changes.clone(),
-                stop: Stop::Outcome,
+                stop: StopAt::Outcome,
                 threads: self.threads,
-                results: RunResults { format: self.results.format, output: self.results.output.clone() },
+                results: RunOutputArgs { format: self.results.format, output: self.results.output.clone() },
             },
             seed: None,
             seeds: None,
@@ -84,7 +84,7 @@ impl Test {
             fail_fast: self.fail_fast,
             keep_going: 10,
             no_shrink: self.no_shrink,
-            journal: Journal::On,
+            journal: JournalMode::On,
             folder: ReportDir { report_dir: self.folder.report_dir.clone() },
         }
     }
@@ -97,14 +97,14 @@ enum FirstSeed {
     Random,
 }
 
-fn first_seed(text: &str) -> Result<FirstSeed, String> {
+fn parse_first_seed(text: &str) -> Result<FirstSeed, String> {
     match text {
         "new" => Ok(FirstSeed::Random),
         _ => parse_seed(text).map(FirstSeed::Fixed).map_err(|error| error.to_string()),
     }
 }
 
-fn budget(text: &str) -> Result<u64, &'static str> {
+fn parse_budget(text: &str) -> Result<u64, &'static str> {
     let steps = text.replace('_', "").parse().ok().filter(|steps| *steps > 0);
     steps.ok_or("expected a positive number of steps, such as 5_000_000")
 }

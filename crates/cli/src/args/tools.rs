@@ -1,18 +1,18 @@
 //! The arguments of all other commands: scenarios, lists, the schema and planted bugs.
 
-use crate::args::choices::{Language, SchemaFormat, SchemaOf, Topic};
-use crate::args::groups::{Changes, Results, Threads};
-use crate::args::values::{on_off, scenario_name};
+use crate::args::choices::{Language, SchemaFormat, SchemaKind, Topic};
+use crate::args::groups::{OutputArgs, OverrideArgs, Threads};
+use crate::args::values::{parse_bool, parse_scenario_name};
 use clap::{Args as ClapArgs, ValueHint};
 use clap_complete::Shell;
 use std::path::PathBuf;
-use whitewater_report::judged::Literal;
+use whitewater_report::history_import::Literal;
 
 /// The folder with the campaigns that look for planted bugs.
-pub(crate) const CAMPAIGNS: &str = "campaign";
+pub(crate) const CAMPAIGN_DIR: &str = "campaign";
 
 /// How many failing runs of each bug are explained.
-pub(crate) const STORIES: u64 = 25;
+pub(crate) const EXPLAINED_RUNS: u64 = 25;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Zoo {
@@ -26,7 +26,7 @@ pub(crate) struct Zoo {
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=100_000), value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) campaigns: u64,
     /// Folder with the scenarios small, snapshots, default, liveness and production [default: built-in]
-    #[arg(long, default_value = CAMPAIGNS, hide_default_value = true, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    #[arg(long, default_value = CAMPAIGN_DIR, hide_default_value = true, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) scenarios: PathBuf,
     /// Do not shrink each bug's example run
     #[arg(long)]
@@ -35,7 +35,7 @@ pub(crate) struct Zoo {
     #[arg(long, conflicts_with = "report_dir")]
     pub(crate) first_only: bool,
     /// Number of failed runs per bug whose explanations are verified
-    #[arg(long, default_value_t = STORIES, value_name = "N", value_hint = ValueHint::Other)]
+    #[arg(long, default_value_t = EXPLAINED_RUNS, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) stories: u64,
     /// Write zoo.md and zoo.json into this folder
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
@@ -43,7 +43,7 @@ pub(crate) struct Zoo {
     #[command(flatten)]
     pub(crate) threads: Threads,
     #[command(flatten)]
-    pub(crate) results: Results,
+    pub(crate) results: OutputArgs,
 }
 
 #[derive(Debug, ClapArgs)]
@@ -52,9 +52,9 @@ pub(crate) struct Check {
     #[arg(value_name = "SCENARIO|DIR")]
     pub(crate) scenarios: Vec<PathBuf>,
     #[arg(skip)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: OverrideArgs,
     #[command(flatten)]
-    pub(crate) results: Results,
+    pub(crate) results: OutputArgs,
 }
 
 #[derive(Debug, ClapArgs)]
@@ -69,19 +69,19 @@ pub(crate) struct Judge {
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true, value_hint = ValueHint::Other)]
     pub(crate) deleted: Option<Literal>,
     /// Whether Jepsen values are [key value] pairs: true or false [default: detected]
-    #[arg(long, value_parser = on_off, value_name = "BOOL", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_bool, value_name = "BOOL", value_hint = ValueHint::Other)]
     pub(crate) independent: Option<bool>,
     /// Max steps per search of a key; ten million take a few seconds and under 1 GB
     #[arg(long, default_value_t = 10_000_000, value_name = "STEPS", value_hint = ValueHint::Other)]
     pub(crate) budget: u64,
     #[command(flatten)]
-    pub(crate) results: Results,
+    pub(crate) results: OutputArgs,
 }
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct New {
     /// The name of the scenario: a to z, 0 to 9 and dashes, not starting with a dash
-    #[arg(value_parser = scenario_name, value_hint = ValueHint::Other)]
+    #[arg(value_parser = parse_scenario_name, value_hint = ValueHint::Other)]
     pub(crate) name: String,
     /// Create a Raft project in this language instead, in the folder NAME
     #[arg(long, value_enum, conflicts_with_all = ["from", "output"])]
@@ -101,8 +101,8 @@ pub(crate) struct New {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Schema {
     /// What to describe
-    #[arg(value_enum, default_value_t = SchemaOf::Scenarios)]
-    pub(crate) of: SchemaOf,
+    #[arg(value_enum, default_value_t = SchemaKind::Scenarios)]
+    pub(crate) of: SchemaKind,
     /// Output format
     #[arg(long, value_enum, default_value_t = SchemaFormat::Json)]
     pub(crate) format: SchemaFormat,
@@ -130,5 +130,5 @@ pub(crate) struct List {
     #[arg(value_name = "SCENARIO|DIR")]
     pub(crate) paths: Vec<PathBuf>,
     #[command(flatten)]
-    pub(crate) results: Results,
+    pub(crate) results: OutputArgs,
 }

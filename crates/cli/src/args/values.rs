@@ -7,28 +7,28 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_scenario::scenario::duration;
 
 /// The largest number of threads.
-const MOST_THREADS: usize = 1024;
+const MAX_THREADS: usize = 1024;
 
-/// The smallest distance between two random first seeds, so that campaigns that start at them share no seed.
-const BLOCK: u64 = 1_000_000_000;
+/// Random first seeds are a multiple of this apart, so that their campaigns do not overlap.
+const SEED_BLOCK: u64 = 1_000_000_000;
 
 /// The requested seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Seeds {
-    /// These seeds.
-    These(SeedRange),
+    /// An explicit set of seeds.
+    Explicit(SeedRange),
     /// As many seeds as needed, starting with this random one.
-    From(u64),
+    StartingAt(u64),
 }
 
 impl Seeds {
-    /// The seeds, `count` of them if only the first is given. Without a count, all seeds before the next possible
-    /// random first seed.
+    /// Returns the seeds. If only the first is given, there are `count` of them, or without a count,
+    /// all up to the end of its block.
     pub(crate) fn range(self, count: Option<u64>) -> SeedRange {
         match self {
-            Self::These(range) => range,
-            Self::From(first) => {
-                let last = first + count.unwrap_or(BLOCK).min(BLOCK) - 1;
+            Self::Explicit(range) => range,
+            Self::StartingAt(first) => {
+                let last = first + count.unwrap_or(SEED_BLOCK).min(SEED_BLOCK) - 1;
                 SeedRange::new(first, last).expect("a block has at least one seed")
             }
         }
@@ -36,14 +36,14 @@ impl Seeds {
 }
 
 /// Parses seeds: a count, a range, a list or `new`.
-pub(crate) fn seeds(text: &str) -> Result<Seeds, String> {
+pub(crate) fn parse_seeds(text: &str) -> Result<Seeds, String> {
     if text != "new" {
         return text
             .parse()
-            .map(Seeds::These)
-            .map_err(|error: whitewater_campaign::seeds::NoSeed| error.to_string());
+            .map(Seeds::Explicit)
+            .map_err(|error: whitewater_campaign::seeds::ParseSeedError| error.to_string());
     }
-    Ok(Seeds::From(1 + random() % BLOCK * BLOCK))
+    Ok(Seeds::StartingAt(1 + random() % SEED_BLOCK * SEED_BLOCK))
 }
 
 /// A random number from the operating system, taken from the keys of a hasher.
@@ -52,16 +52,16 @@ fn random() -> u64 {
 }
 
 /// Parses the name of a new scenario.
-pub(crate) fn scenario_name(text: &str) -> Result<String, &'static str> {
-    let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    match !text.is_empty() && !text.starts_with('-') && text.bytes().all(plain) {
+pub(crate) fn parse_scenario_name(text: &str) -> Result<String, &'static str> {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    match !text.is_empty() && !text.starts_with('-') && text.bytes().all(is_allowed) {
         true => Ok(text.to_owned()),
         false => Err("use only a to z, 0 to 9 and dashes, and do not start with a dash"),
     }
 }
 
 /// Parses a wall-clock duration such as `8h` or `1h30m`. Unlike a scenario's, it may exceed 24 hours.
-pub(crate) fn wall_time(text: &str) -> Result<Duration, &'static str> {
+pub(crate) fn parse_wall_time(text: &str) -> Result<Duration, &'static str> {
     let parse = |text: &str| duration::parse(text).ok().map(Duration::from_nanos);
     let total = || {
         let Some((hours, rest)) = text.split_once('h') else { return parse(text) };
@@ -75,7 +75,7 @@ pub(crate) fn wall_time(text: &str) -> Result<Duration, &'static str> {
 }
 
 /// Parses the value of an on/off option.
-pub(crate) fn on_off(text: &str) -> Result<bool, &'static str> {
+pub(crate) fn parse_bool(text: &str) -> Result<bool, &'static str> {
     match text {
         "true" | "on" => Ok(true),
         "false" | "off" => Ok(false),
@@ -84,7 +84,7 @@ pub(crate) fn on_off(text: &str) -> Result<bool, &'static str> {
 }
 
 /// Parses an amount of memory.
-pub(crate) fn memory(text: &str) -> Result<usize, &'static str> {
+pub(crate) fn parse_memory(text: &str) -> Result<usize, &'static str> {
     let units = [("KB", 10), ("MB", 20), ("GB", 30), ("TB", 40)];
     let upper = text.to_uppercase();
     let parts = units.into_iter().find_map(|(unit, bits)| Some((upper.strip_suffix(unit)?, bits)));
@@ -93,8 +93,8 @@ pub(crate) fn memory(text: &str) -> Result<usize, &'static str> {
 }
 
 /// Parses a number of threads.
-pub(crate) fn threads(text: &str) -> Result<NonZeroUsize, &'static str> {
-    let number = text.parse().ok().filter(|&number: &NonZeroUsize| number.get() <= MOST_THREADS);
+pub(crate) fn parse_threads(text: &str) -> Result<NonZeroUsize, &'static str> {
+    let number = text.parse().ok().filter(|&number: &NonZeroUsize| number.get() <= MAX_THREADS);
     number.ok_or("expected a number of threads from 1 to 1024")
 }
 
@@ -103,34 +103,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_short_words_for_a_shell() {
-        assert_eq!(["a", "a-1", "9", "a-"].map(|name| scenario_name(name).is_ok()), [true; 4]);
+    fn scenario_names_allow_only_lowercase_digits_and_dashes() {
+        assert_eq!(["a", "a-1", "9", "a-"].map(|name| parse_scenario_name(name).is_ok()), [true; 4]);
         assert_eq!(
-            ["", "-a", "A", "a b", "a/b", "a_b", "\u{e9}"].map(|name| scenario_name(name).is_ok()),
+            ["", "-a", "A", "a b", "a/b", "a_b", "\u{e9}"].map(|name| parse_scenario_name(name).is_ok()),
             [false; 7]
         );
     }
 
     #[test]
-    fn durations_have_hours() {
+    fn wall_time_accepts_hours_and_rejects_malformed_input() {
         for (text, seconds) in
             [("90s", 90), ("8h", 28_800), ("1h30m", 5_400), ("0.5h", 1_800), ("48h", 172_800)]
         {
-            assert_eq!(wall_time(text), Ok(Duration::from_secs(seconds)), "{text}");
+            assert_eq!(parse_wall_time(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
         for text in ["", "8", "h", "0h", "-1h", "1mh", "1h30", "30m1h", "8hours", "99999999999999999999h"] {
-            assert!(wall_time(text).is_err(), "{text}");
+            assert!(parse_wall_time(text).is_err(), "{text}");
         }
     }
 
     #[test]
-    fn random_seeds_come_in_blocks_that_share_none() {
-        let Ok(Seeds::From(first)) = seeds("new") else { panic!("no first seed was drawn") };
-        assert_eq!(first % BLOCK, 1);
-        let [few, all] = [Some(1_000), None].map(|count| Seeds::From(first).range(count));
-        assert_eq!((few.first(), few.last()), (first, first + 999));
-        assert_eq!((all.last()) % BLOCK, 0);
-        assert_eq!(seeds("3..5").unwrap().range(None), SeedRange::new(3, 5).unwrap());
-        assert!(seeds("old").unwrap_err().contains("old"));
+    fn random_seed_ranges_stay_within_one_block() {
+        let Ok(Seeds::StartingAt(first)) = parse_seeds("new") else { panic!("no first seed was drawn") };
+        assert_eq!(first % SEED_BLOCK, 1);
+        let [limited, unlimited] = [Some(1_000), None].map(|count| Seeds::StartingAt(first).range(count));
+        assert_eq!((limited.first(), limited.last()), (first, first + 999));
+        assert_eq!((unlimited.last()) % SEED_BLOCK, 0);
+        assert_eq!(parse_seeds("3..5").unwrap().range(None), SeedRange::new(3, 5).unwrap());
+        assert!(parse_seeds("old").unwrap_err().contains("old"));
     }
 }

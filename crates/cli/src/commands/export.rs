@@ -1,33 +1,33 @@
 //! `export`: writes a run in a format for other programs, or as a picture.
 
 use crate::args::choices::Color;
-use crate::args::{Common, Export, ExportForm};
+use crate::args::{Export, ExportFormat, GlobalArgs};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::replay::recorded_run::filmed;
+use crate::replay::recorded_run::record_run;
 use whitewater_report::events;
 use whitewater_report::export::{chrome, mermaid, svg};
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// Runs the command `export`.
 pub(crate) fn export(
     export: &Export,
-    common: &Common,
+    common: &GlobalArgs,
     program: &str,
-    systems: &[Listed],
+    systems: &[SystemEntry],
 ) -> Result<Exit, Error> {
-    let (filmed, exit) = filmed(&export.run, common, program, systems)?;
+    let (recorded, exit) = record_run(&export.run, common, program, systems)?;
     let mut output = Output::open(Some(&export.run.output), Color::Never)?;
-    let shown = filmed.shown();
+    let view = recorded.view();
     match export.form {
-        ExportForm::Ndjson => {
-            events::lines_in_full(shown.subject, shown.verdict, shown.film)
+        ExportFormat::Ndjson => {
+            events::lines_with_state(view.subject, view.verdict, view.film)
                 .for_each(|line| output.text(&line));
         }
-        ExportForm::ChromeTrace => chrome::pieces(&shown).for_each(|piece| output.text(&piece)),
-        ExportForm::Svg => output.text(&svg::picture(&filmed.with_aftermath())),
-        ExportForm::Mermaid => output.text(&mermaid::diagram(&filmed.with_aftermath())),
+        ExportFormat::ChromeTrace => chrome::chunks(&view).for_each(|chunk| output.text(&chunk)),
+        ExportFormat::Svg => output.text(&svg::picture(&recorded.with_aftermath())),
+        ExportFormat::Mermaid => output.text(&mermaid::diagram(&recorded.with_aftermath())),
     }
     output.finish()?;
     Ok(exit)

@@ -13,10 +13,10 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 /// The name in the templates that is replaced by the user's name.
-const NAME: &str = "my-raft";
+const NAME_PLACEHOLDER: &str = "my-raft";
 
 /// The word in the templates that is replaced by the source of Whitewater.
-const SOURCE: &str = "SOURCE";
+const SOURCE_PLACEHOLDER: &str = "SOURCE";
 
 /// The files of the new crate.
 const FILES: [(&str, &str); 5] = [
@@ -30,7 +30,7 @@ const FILES: [(&str, &str); 5] = [
 /// Writes the crate, and prints the next commands.
 pub(crate) fn init(init: &Init) -> Result<Exit, Error> {
     let name = &init.name;
-    let source = source(init)?;
+    let source = dependency_source(init)?;
     create(name, &source)?;
     let mut output = Output::open(None, Color::Never)?;
     output.text(&format!(
@@ -39,57 +39,61 @@ pub(crate) fn init(init: &Init) -> Result<Exit, Error> {
          The first build takes a few minutes.\n\n  \
          cd {name}\n  cargo test\n"
     ));
-    output.end(Exit::Held)
+    output.finish_with(Exit::Held)
 }
 
 /// The source of Whitewater, in the form for `Cargo.toml`.
-fn source(init: &Init) -> Result<String, Error> {
+fn dependency_source(init: &Init) -> Result<String, Error> {
     let field = |key: &str, value: &str| format!("{key} = {}", serde_json::Value::from(value));
     if let Some(url) = &init.git {
         return Ok(field("git", url));
     }
     if let Some(folder) = &init.path {
-        let found = [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(checkout);
-        let wrong = || {
-            let remedy = "pass a checkout of the Whitewater repository, or its crates/whitewater folder";
-            Error::usage(format!("{} does not contain the crate whitewater; {remedy}", folder.display()))
+        let checkout = [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(checkout_path);
+        let not_found = || {
+            let hint = "pass a checkout of the Whitewater repository, or its crates/whitewater folder";
+            Error::usage(format!("{} does not contain the crate whitewater; {hint}", folder.display()))
         };
-        return found.map(|path| field("path", &path)).ok_or_else(wrong);
+        return checkout.map(|path| field("path", &path)).ok_or_else(not_found);
     }
     // The release workflow sets this.
     if let Some(repository) = option_env!("WHITEWATER_REPOSITORY") {
         return Ok(field("git", repository));
     }
-    // If this crate came from a registry, there is no such folder, because the names of folders there end in a version.
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("whitewater");
-    Ok(checkout(beside)
+    // A crate from a registry has no such sibling folder, because folder names there end in a version.
+    let sibling = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("whitewater");
+    Ok(checkout_path(sibling)
         .map_or_else(|| field("version", env!("CARGO_PKG_VERSION")), |path| field("path", &path)))
 }
 
 /// The absolute path of a folder, if it holds the crate `whitewater`.
-fn checkout(folder: PathBuf) -> Option<String> {
+fn checkout_path(folder: PathBuf) -> Option<String> {
     let manifest = fs::read_to_string(folder.join("Cargo.toml")).ok()?;
     let path = std::path::absolute(folder).ok()?.into_os_string().into_string().ok()?;
     manifest.lines().any(|line| line == "name = \"whitewater\"").then_some(path)
 }
 
-/// Creates the folder with all files. After an error nothing is left.
+/// Creates the folder with all files, and removes it again if a write fails.
 fn create(name: &str, source: &str) -> Result<(), Error> {
     let folder = Path::new(name);
     let write = |(file, text): &(&str, &str)| {
         let file = folder.join(file);
         file.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(file, text.replace(NAME, name).replace(SOURCE, source))
+        fs::write(file, text.replace(NAME_PLACEHOLDER, name).replace(SOURCE_PLACEHOLDER, source))
     };
-    let project = |()| scaffold(folder, &format!("system = \"{name}\""), "/target");
-    let fill = |()| {
-        FILES.iter().try_for_each(write).and_then(project).inspect_err(|_| _ = fs::remove_dir_all(folder))
+    let write_project = |()| scaffold(folder, &format!("system = \"{name}\""), "/target");
+    let write_files = |()| {
+        FILES
+            .iter()
+            .try_for_each(write)
+            .and_then(write_project)
+            .inspect_err(|_| _ = fs::remove_dir_all(folder))
     };
-    fs::create_dir(folder).and_then(fill).map_err(|error| {
+    fs::create_dir(folder).and_then(write_files).map_err(|error| {
         if error.kind() == ErrorKind::AlreadyExists {
             return Error::usage(format!("{name} already exists; choose another name"));
         }
-        let remedy = "run the command in a writable folder";
-        Error::new(Exit::Output, format!("cannot create the folder {name}: {error}; {remedy}"))
+        let hint = "run the command in a writable folder";
+        Error::new(Exit::Output, format!("cannot create the folder {name}: {error}; {hint}"))
     })
 }

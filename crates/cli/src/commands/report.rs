@@ -1,24 +1,24 @@
 //! `report`: writes an HTML page about a run, or about a campaign.
 
 use crate::args::choices::Color;
-use crate::args::{Common, OneRun, Report, Which};
+use crate::args::{GlobalArgs, Report, RunSelector, SingleRunArgs};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files::read_written;
+use crate::files::read_generated;
 use crate::output::Output;
-use crate::replay::recorded_run::{filmed, recorded};
+use crate::replay::recorded_run::{record_capsule, record_run};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
 use std::iter::once;
 use std::path::{Path, PathBuf};
-use whitewater_report::html::campaign::{Left, Runs, campaign_page_with};
+use whitewater_report::format::printable;
+use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with};
 use whitewater_report::html::run_page;
-use whitewater_report::restore::strange;
+use whitewater_report::restore::format_error;
 use whitewater_report::subject::quoted;
-use whitewater_report::words::printable;
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// The page of a campaign contains the runs of this many capsules.
 const MAX_RUNS: usize = 50;
@@ -26,43 +26,43 @@ const MAX_RUNS: usize = 50;
 /// Runs the command `report`.
 pub(crate) fn report(
     report: &Report,
-    common: &Common,
+    common: &GlobalArgs,
     program: &str,
-    systems: &[Listed],
+    systems: &[SystemEntry],
 ) -> Result<Exit, Error> {
     let file = report.output.clone().unwrap_or_else(|| default_file(&report.which));
-    let run = OneRun { which: report.which.clone(), output: file };
-    let (page, exit) = match campaign(&run.which.file) {
+    let run = SingleRunArgs { which: report.which.clone(), output: file };
+    let (html, exit) = match find_campaign_report(&run.which.file) {
         Some(folder) => {
-            let left = left(&run.which.file, &folder, program)?;
-            let mut runs = Runs::default();
-            for name in left.capsules.keys().take(MAX_RUNS) {
+            let files = read_campaign_files(&run.which.file, &folder, program)?;
+            let mut runs = EmbeddedRuns::default();
+            for name in files.capsules.keys().take(MAX_RUNS) {
                 let file = run.which.file.join("failures").join(name);
-                let recorded = recorded(&folder.join("failures").join(name), &file, program, systems);
+                let recorded = record_capsule(&folder.join("failures").join(name), &file, program, systems);
                 recorded.inspect(|recorded| runs.add(name, &recorded.with_aftermath()));
             }
-            (campaign_page_with(&left, &runs), Exit::Held)
+            (campaign_page_with(&files, &runs), Exit::Held)
         }
         None => {
-            let (recorded, exit) = filmed(&run, common, program, systems)?;
+            let (recorded, exit) = record_run(&run, common, program, systems)?;
             (run_page(&recorded.with_aftermath()), exit)
         }
     };
     let mut output = Output::open(Some(&run.output), Color::Never)?;
-    output.text(&page);
+    output.text(&html);
     if report.output.is_none() {
-        output.text(&signature(&page));
+        output.text(&signature(&html));
         output.finish()?;
         output = Output::open(None, Color::Never)?;
         output.text(&format!("wrote {}\n", printable(&run.output.display().to_string())));
     }
-    output.end(exit)
+    output.finish_with(exit)
 }
 
-/// A file in the current folder, named after the input. It gets a number if another file has that name.
-fn default_file(which: &Which) -> PathBuf {
-    let mut stem = which.file.file_stem().map_or("report".into(), OsStr::to_string_lossy).into_owned();
-    stem.extend(which.seed.map(|seed| format!("-seed-{seed}")));
+/// The default output file: in the current folder, named after the input, and numbered if that name is taken.
+fn default_file(selector: &RunSelector) -> PathBuf {
+    let mut stem = selector.file.file_stem().map_or("report".into(), OsStr::to_string_lossy).into_owned();
+    stem.extend(selector.seed.map(|seed| format!("-seed-{seed}")));
     let numbered = (2_u64..).map(|number| format!("{stem}-{number}.html"));
     let mut files = once(format!("{stem}.html")).chain(numbered).map(PathBuf::from);
     files.find(|file| is_replaceable(file)).expect("some name is free")
@@ -71,25 +71,26 @@ fn default_file(which: &Which) -> PathBuf {
 /// Returns true if the file does not exist, or is an unedited page that `report` wrote without `-o`.
 fn is_replaceable(file: &Path) -> bool {
     let Ok(metadata) = fs::symlink_metadata(file) else { return true };
-    let is_signed = |text: String| text.rfind("<!--").is_some_and(|at| text[at..] == signature(&text[..at]));
-    metadata.is_file() && read_written(file).is_ok_and(is_signed)
+    let is_signed =
+        |text: String| text.rfind("<!--").is_some_and(|start| text[start..] == signature(&text[..start]));
+    metadata.is_file() && read_generated(file).is_ok_and(is_signed)
 }
 
-/// The last line of a page that a later `report` may replace.
-fn signature(page: &str) -> String {
-    format!("<!-- generated by whitewater report, crc32 {:08x} -->\n", crc32fast::hash(page.as_bytes()))
+/// The checksum line that marks a page as generated, so that a later `report` may replace it.
+fn signature(html: &str) -> String {
+    format!("<!-- generated by whitewater report, crc32 {:08x} -->\n", crc32fast::hash(html.as_bytes()))
 }
 
 /// Finds the report of a campaign: in this folder, or in its subfolder `latest`. A folder that only has results for
 /// planted bugs counts, too.
-fn campaign(folder: &Path) -> Option<PathBuf> {
-    let places = [folder.to_owned(), folder.join("latest")];
-    let found = places.into_iter().find(|place| place.join("summary.json").is_file());
-    found.or_else(|| folder.join("zoo.json").is_file().then(|| folder.to_owned()))
+fn find_campaign_report(folder: &Path) -> Option<PathBuf> {
+    let candidates = [folder.to_owned(), folder.join("latest")];
+    let report_dir = candidates.into_iter().find(|dir| dir.join("summary.json").is_file());
+    report_dir.or_else(|| folder.join("zoo.json").is_file().then(|| folder.to_owned()))
 }
 
 /// Reads the files of a report. The commands on the page replay the capsules in the folder that all campaigns share.
-fn left(asked: &Path, folder: &Path, program: &str) -> Result<Left, Error> {
+fn read_campaign_files(root: &Path, folder: &Path, program: &str) -> Result<CampaignFiles, Error> {
     let failures = folder.join("failures");
     let mut names: Vec<String> = fs::read_dir(&failures)
         .into_iter()
@@ -100,30 +101,30 @@ fn left(asked: &Path, folder: &Path, program: &str) -> Result<Left, Error> {
     names.sort();
     let mut capsules = BTreeMap::new();
     for name in names {
-        if let Some(capsule) = document(&failures.join(&name))? {
+        if let Some(capsule) = read_json(&failures.join(&name))? {
             capsules.insert(name, capsule);
         }
     }
-    Ok(Left {
-        name: asked.display().to_string(),
-        summary: summary(&folder.join("summary.json"))?,
-        words: read_written(&folder.join("summary.md")).unwrap_or_default(),
+    Ok(CampaignFiles {
+        name: root.display().to_string(),
+        summary: read_summary(&folder.join("summary.json"))?,
+        words: read_generated(&folder.join("summary.md")).unwrap_or_default(),
         capsules,
-        zoo: document(&asked.join("zoo.json"))?,
-        replay: format!("{program} replay {}/", quoted(&asked.join("failures").display().to_string())),
+        zoo: read_json(&root.join("zoo.json"))?,
+        replay: format!("{program} replay {}/", quoted(&root.join("failures").display().to_string())),
     })
 }
 
 /// Reads a summary, if the file exists. Returns an error if this version cannot read it.
-fn summary(file: &Path) -> Result<Option<Value>, Error> {
-    let summary = document(file)?;
-    let Some(why) = summary.as_ref().and_then(strange) else { return Ok(summary) };
-    Err(Error::usage(format!("{}: {why}", file.display())))
+fn read_summary(file: &Path) -> Result<Option<Value>, Error> {
+    let summary = read_json(file)?;
+    let Some(problem) = summary.as_ref().and_then(format_error) else { return Ok(summary) };
+    Err(Error::usage(format!("{}: {problem}", file.display())))
 }
 
 /// Reads a JSON document, if the file exists.
-fn document(file: &Path) -> Result<Option<Value>, Error> {
-    let Ok(text) = read_written(file) else { return Ok(None) };
+fn read_json(file: &Path) -> Result<Option<Value>, Error> {
+    let Ok(text) = read_generated(file) else { return Ok(None) };
     serde_json::from_str(&text)
         .map(Some)
         .map_err(|error| Error::usage(format!("{}: {error}", file.display())))

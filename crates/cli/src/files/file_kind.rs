@@ -4,7 +4,7 @@ use whitewater_scenario::predicate::nearest;
 use whitewater_scenario::scenario::fields;
 
 /// Every scenario has at least one of these fields, and other files rarely do.
-const SIGNS: [&str; 4] = ["nodes", "run_for", "timeline", "chaos"];
+const SCENARIO_FIELDS: [&str; 4] = ["nodes", "run_for", "timeline", "chaos"];
 
 /// The other documents that this program writes: their `format` and a description.
 const DOCUMENTS: [(&str, &str); 4] = [
@@ -14,17 +14,17 @@ const DOCUMENTS: [(&str, &str); 4] = [
     ("whitewater/history", "a client history; check it with `whitewater judge`"),
 ];
 
-/// Returns true if a text is probably a scenario: it has one of these fields, perhaps with a typing error, or it cannot
-/// be parsed.
+/// Returns true if a text is probably a scenario: it has one of `SCENARIO_FIELDS`, possibly misspelt, or it
+/// cannot be parsed.
 pub(crate) fn is_scenario(text: &str) -> bool {
     let Ok(fields) = fields(text) else { return true };
-    let any = |fits: &dyn Fn(&str) -> bool| fields.iter().any(|field| fits(&field.name));
-    any(&|name| SIGNS.contains(&name))
-        || any(&|name| name == "version") && any(&|name| nearest(name, SIGNS).is_some())
+    let has_field = |predicate: &dyn Fn(&str) -> bool| fields.iter().any(|field| predicate(&field.name));
+    has_field(&|name| SCENARIO_FIELDS.contains(&name))
+        || has_field(&|name| name == "version") && has_field(&|name| nearest(name, SCENARIO_FIELDS).is_some())
 }
 
 /// Describes a text that is not a scenario, if its type is known.
-pub(crate) fn other(text: &str) -> Option<String> {
+pub(crate) fn describe_non_scenario(text: &str) -> Option<String> {
     let fields = fields(text).ok()?;
     let value = |name: &str| {
         let field = fields.iter().find(|field| field.name == name)?;
@@ -36,9 +36,10 @@ pub(crate) fn other(text: &str) -> Option<String> {
         );
     }
     let format = value("format").filter(|format| format.starts_with("whitewater/"))?;
-    let what = DOCUMENTS.iter().find(|(known, _)| *known == format);
-    let what = what.map_or("a JSON result written by `whitewater`", |(_, what)| what);
-    Some(format!("expected a scenario, found {what}"))
+    let description = DOCUMENTS.iter().find(|(name, _)| *name == format);
+    let description =
+        description.map_or("a JSON result written by `whitewater`", |(_, description)| description);
+    Some(format!("expected a scenario, found {description}"))
 }
 
 #[cfg(test)]
@@ -46,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scenario_is_known_by_its_fields_even_when_it_is_broken() {
+    fn scenario_is_recognised_by_its_fields_even_if_malformed() {
         let table = [
             (r#"{ "name": "x", "nodes": 3 }"#, true),
             ("{ chaos: [] }", true),
@@ -65,13 +66,14 @@ mod tests {
     }
 
     #[test]
-    fn documents_that_are_no_scenario_are_named() {
-        let named = |text: &str| other(text).unwrap_or_default();
-        assert!(named(r#"{ "format": "whitewater/campaign" }"#).contains("a campaign summary"));
-        assert!(named(r#"{ "format": "whitewater/run" }"#).contains("result"));
+    fn non_scenario_documents_are_identified() {
+        let describe = |text: &str| describe_non_scenario(text).unwrap_or_default();
+        assert!(describe(r#"{ "format": "whitewater/campaign" }"#).contains("a campaign summary"));
+        assert!(describe(r#"{ "format": "whitewater/run" }"#).contains("result"));
         assert!(
-            named(r#"{ "$schema": "https://json-schema.org/draft/2020-12/schema" }"#).contains("JSON Schema")
+            describe(r#"{ "$schema": "https://json-schema.org/draft/2020-12/schema" }"#)
+                .contains("JSON Schema")
         );
-        assert_eq!(other(r#"{ "$schema": "scenario.schema.json", "nodes": 3 }"#), None);
+        assert_eq!(describe_non_scenario(r#"{ "$schema": "scenario.schema.json", "nodes": 3 }"#), None);
     }
 }

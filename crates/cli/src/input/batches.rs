@@ -1,96 +1,103 @@
 //! The scenarios for `run` and `fuzz`, each with its seeds and its system.
 
-use crate::args::{self, Common, Runs};
+use crate::args::{self, GlobalArgs, RunArgs};
 use crate::error::Error;
-use crate::input::load::{Loaded, Wanted, load};
-use crate::input::overrides::Values;
-use crate::input::systems::{find_system, must_fit, no_such_system, told, unknown_bug};
-use crate::output::{say, spare_inputs};
+use crate::input::load::{LoadRequest, LoadedScenario, load};
+use crate::input::overrides::ScenarioOverrides;
+use crate::input::systems::{find_system, no_such_system, require_support, unknown_bug, unsupported_message};
+use crate::output::{eprint, protect_inputs};
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
-use whitewater_report::subject::{Asked, Subject};
+use whitewater_report::subject::{CommandOptions, Subject};
+use whitewater_scenario::per_node::split_bugs;
 use whitewater_scenario::scenario::Seeds;
-use whitewater_scenario::single::each_bug;
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// The seed to use if neither the scenario nor the user sets one.
 const DEFAULT_SEED: u64 = 1;
 
-/// The number of seeds if only the first is known.
-pub(crate) const SEEDS: u64 = 1_000;
+/// The number of seeds to run if only the first is given.
+pub(crate) const DEFAULT_SEED_COUNT: u64 = 1_000;
 
 /// Loads the requested scenarios and checks the other arguments.
-pub(crate) fn prepare(
-    runs: &Runs,
-    common: &Common,
+pub(crate) fn load_scenarios(
+    runs: &RunArgs,
+    common: &GlobalArgs,
     program: &str,
-    systems: &[Listed],
-) -> Result<Vec<Loaded>, Error> {
-    let changes = &runs.changes;
-    let values = Values::for_changes(changes, systems)?;
-    spare_inputs(runs.results.output.as_deref(), &runs.scenarios)?;
-    let wanted = Wanted { paths: &runs.scenarios, only: &runs.only, values: Some(&values) };
-    let mut loaded = load(wanted, common.quiet)?;
-    must_fit(&loaded, &changes.overrides(), program, systems)?;
-    let expects_its_failure =
-        |one: &Loaded| one.scenario.found().is_some_and(|found| !found.is_unmet_expectation());
+    systems: &[SystemEntry],
+) -> Result<Vec<LoadedScenario>, Error> {
+    let override_args = &runs.changes;
+    let overrides = ScenarioOverrides::from_args(override_args, systems)?;
+    protect_inputs(runs.results.output.as_deref(), &runs.scenarios)?;
+    let selection = LoadRequest { paths: &runs.scenarios, only: &runs.only, overrides: Some(&overrides) };
+    let mut loaded = load(selection, common.quiet)?;
+    require_support(&loaded, &override_args.overrides(), program, systems)?;
+    let expects_its_failure = |scenario: &LoadedScenario| {
+        scenario.scenario.recorded_failure().is_some_and(|found| !found.is_unmet_expectation())
+    };
     if !common.quiet && loaded.iter().any(expects_its_failure) {
-        say("note: as a scenario, a capsule expects its failure, so it passes while the bug exists");
-        say(format_args!(
+        eprint("note: as a scenario, a capsule expects its failure, so it passes while the bug exists");
+        eprint(format_args!(
             "help: to test a fix, put it in the regressions folder and run `{program} test --regressions`"
         ));
     }
-    loaded.iter_mut().for_each(Loaded::expect_what_was_found);
+    loaded.iter_mut().for_each(LoadedScenario::expect_recorded_failure);
     if !common.quiet {
-        loaded.iter().flat_map(Loaded::warnings).for_each(say);
+        loaded.iter().flat_map(LoadedScenario::warnings).for_each(eprint);
     }
     Ok(loaded)
 }
 
 /// Returns an error if two scenarios have the same name, because the names of capsules are made from it.
-pub(crate) fn with_unique_names(loaded: Vec<Loaded>) -> Result<Vec<Loaded>, Error> {
-    let same = |(place, one): (usize, &Loaded)| {
-        let other = loaded[..place].iter().find(|other| other.scenario.name() == one.scenario.name())?;
-        Some(format!("{} and {} both have the name `{}`", other.file, one.file, one.scenario.name()))
+pub(crate) fn require_unique_names(loaded: Vec<LoadedScenario>) -> Result<Vec<LoadedScenario>, Error> {
+    let duplicate_error = |(index, current): (usize, &LoadedScenario)| {
+        let other = loaded[..index].iter().find(|other| other.scenario.name() == current.scenario.name())?;
+        Some(format!("{} and {} both have the name `{}`", other.file, current.file, current.scenario.name()))
     };
-    match loaded.iter().enumerate().find_map(same) {
+    match loaded.iter().enumerate().find_map(duplicate_error) {
         None => Ok(loaded),
         Some(message) => Err(Error::usage(message)
             .with_help("give each scenario a unique `name`; capsule file names are derived from it")),
     }
 }
 
-/// A requested scenario.
-pub(crate) struct Row<'a> {
-    /// The scenario, in the form for reports.
+/// A requested scenario, paired with its seeds and its system.
+pub(crate) struct ScenarioRow<'a> {
+    /// The description of the scenario for reports.
     pub(crate) subject: Subject,
     /// The batch to run, or the reason why it cannot be run.
     pub(crate) batch: Result<Batch<'a>, String>,
 }
 
-impl<'a> Row<'a> {
+impl<'a> ScenarioRow<'a> {
     /// Combines a scenario with the requested seeds and one of these systems.
-    fn new(loaded: &'a Loaded, wanted: Option<SeedRange>, asked: &'a Asked, systems: &[Listed]) -> Self {
+    fn new(
+        loaded: &'a LoadedScenario,
+        requested: Option<SeedRange>,
+        options: &'a CommandOptions,
+        systems: &[SystemEntry],
+    ) -> Self {
         let scenario = &loaded.scenario;
-        let (seeds, fixed) = seeds(scenario.seeds(), wanted);
+        let (seeds, fixed) = resolve_seeds(scenario.seeds(), requested);
         let mut subject = Subject {
             name: loaded.name.clone(),
             file: loaded.file.clone(),
             scenario: scenario.clone(),
             seeds,
             fixed,
-            asked: asked.clone(),
+            asked: options.clone(),
         };
-        let overrides = &asked.overrides;
-        let named = || scenario.plan(seeds.first()).system.name;
-        let system = overrides.system.clone().unwrap_or_else(named);
+        let overrides = &options.overrides;
+        let default_system = || scenario.plan(seeds.first()).system.name;
+        let system = overrides.system.clone().unwrap_or_else(default_system);
         let batch = match find_system(&system, systems) {
-            None => Err(loaded.refusal.clone().unwrap_or_else(|| no_such_system(&system, systems))),
+            None => Err(loaded.skip_reason.clone().unwrap_or_else(|| no_such_system(&system, systems))),
             Some(runner) => {
                 let batch = Batch { scenario, seeds, overrides, runner };
-                let refusal = || Some(told(batch.refusal()?, &batch, &asked.program));
-                loaded.refusal.clone().or_else(refusal).map_or(Ok(batch), Err)
+                let refusal =
+                    || Some(unsupported_message(batch.unsupported_reason()?, &batch, &options.program));
+                loaded.skip_reason.clone().or_else(refusal).map_or(Ok(batch), Err)
             }
         };
         if let Ok(batch) = &batch {
@@ -100,60 +107,61 @@ impl<'a> Row<'a> {
     }
 
     /// The summary of a scenario that cannot be run.
-    pub(crate) fn refused(&self, why: &str) -> Summary {
+    pub(crate) fn skipped_summary(&self, reason: &str) -> Summary {
         let mut summary = Summary::new(self.subject.seeds);
-        summary.refuse(why.to_owned());
+        summary.record_rejection(reason.to_owned());
         summary
     }
 }
 
-/// The scenarios with the requested seeds.
+/// Builds a row for each scenario, with the requested seeds.
 ///
 /// # Errors
 ///
 /// Returns an error if a scenario that the user named cannot be run.
-pub(crate) fn rows<'a>(
-    loaded: &'a [Loaded],
-    wanted: Option<SeedRange>,
-    asked: &'a Asked,
-    systems: &[Listed],
-) -> Result<Vec<Row<'a>>, Error> {
-    let rows: Vec<Row<'a>> = loaded.iter().map(|one| Row::new(one, wanted, asked, systems)).collect();
-    if let Some(why) = unknown_bug_error(asked, &rows) {
-        return Err(Error::usage(format!("--bug: {why}")));
+pub(crate) fn build_rows<'a>(
+    loaded: &'a [LoadedScenario],
+    requested: Option<SeedRange>,
+    options: &'a CommandOptions,
+    systems: &[SystemEntry],
+) -> Result<Vec<ScenarioRow<'a>>, Error> {
+    let rows: Vec<ScenarioRow<'a>> =
+        loaded.iter().map(|scenario| ScenarioRow::new(scenario, requested, options, systems)).collect();
+    if let Some(reason) = unknown_bug_error(options, &rows) {
+        return Err(Error::usage(format!("--bug: {reason}")));
     }
-    let named = loaded.iter().zip(&rows).filter(|(loaded, _)| loaded.by_name);
+    let named = loaded.iter().zip(&rows).filter(|(loaded, _)| loaded.is_explicit);
     let refusals: Vec<String> = named
         .filter_map(|(loaded, row)| Some(format!("error: {}: {}", loaded.file, row.batch.as_ref().err()?)))
         .collect();
     if refusals.is_empty() { Ok(rows) } else { Err(Error::diagnostics(refusals)) }
 }
 
-/// The requested seeds, `count` of them if only the first is known. For random seeds, prints at once how to run them
-/// again.
-pub(crate) fn seeds_of(asked: Option<args::Seeds>, count: Option<u64>) -> Option<SeedRange> {
-    let seeds = asked?.range(count);
-    if let Some(args::Seeds::From(_)) = asked {
-        let also = if count.is_none() { ", and the same --for" } else { "" };
+/// Resolves the requested seeds, using `count` if only the first is given. For random seeds, prints
+/// the option that reproduces them.
+pub(crate) fn requested_seeds(requested: Option<args::Seeds>, count: Option<u64>) -> Option<SeedRange> {
+    let seeds = requested?.range(count);
+    if let Some(args::Seeds::StartingAt(_)) = requested {
+        let suffix = if count.is_none() { ", and the same --for" } else { "" };
         let (first, last) = (seeds.first(), seeds.last());
-        say(format_args!("random seeds; to reproduce: --seeds {first}..{last}{also}"));
+        eprint(format_args!("random seeds; to reproduce: --seeds {first}..{last}{suffix}"));
     }
     Some(seeds)
 }
 
 /// The seeds to run. The flag is true if the scenario has a fixed seed that differs from the requested ones.
-fn seeds(own: Seeds, asked: Option<SeedRange>) -> (SeedRange, bool) {
-    match own {
+fn resolve_seeds(declared: Seeds, requested: Option<SeedRange>) -> (SeedRange, bool) {
+    match declared {
         Seeds::Fixed(seed) => {
-            (SeedRange::one(seed), asked.is_some_and(|asked| asked != SeedRange::one(seed)))
+            (SeedRange::single(seed), requested.is_some_and(|requested| requested != SeedRange::single(seed)))
         }
-        Seeds::Free(seed) => (asked.unwrap_or(SeedRange::one(seed.unwrap_or(DEFAULT_SEED))), false),
+        Seeds::Free(seed) => (requested.unwrap_or(SeedRange::single(seed.unwrap_or(DEFAULT_SEED))), false),
     }
 }
 
-/// The reason why nothing can run, if it is an unknown name in `--bug`.
-fn unknown_bug_error<'a>(asked: &Asked, rows: &'a [Row<'_>]) -> Option<&'a String> {
-    let bug = format!("`{}`", unknown_bug(each_bug(asked.overrides.bug.as_deref()?))?);
+/// Returns the error for an unknown name in `--bug`, if that is why no scenario can run.
+fn unknown_bug_error<'a>(options: &CommandOptions, rows: &'a [ScenarioRow<'_>]) -> Option<&'a String> {
+    let bug = format!("`{}`", unknown_bug(split_bugs(options.overrides.bug.as_deref()?))?);
     let reasons: Option<Vec<&String>> = rows.iter().map(|row| row.batch.as_ref().err()).collect();
-    reasons?.into_iter().find(|why| why.contains(&bug))
+    reasons?.into_iter().find(|reason| reason.contains(&bug))
 }

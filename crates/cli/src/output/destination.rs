@@ -1,4 +1,4 @@
-//! The destination of output bytes: a stream, or a file that is written as a whole at the end.
+//! The destination of output bytes: a stream, or a buffered file that is written at the end.
 
 use crate::atomic_file::{probe, write};
 use std::fs::{self, File};
@@ -6,14 +6,14 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 /// The largest number of links to follow.
-const LINKS: usize = 40;
+const MAX_SYMLINKS: usize = 40;
 
 /// A destination for bytes.
-pub(crate) enum Place {
-    /// Written at once: standard output, a device or a pipe.
+pub(crate) enum Destination {
+    /// Written immediately: standard output, a device or a pipe.
     Stream(Box<dyn Write>),
-    /// Written as a whole at the end.
-    Whole {
+    /// Buffered in memory, and written to a file at the end.
+    BufferedFile {
         /// The path of the file, with all links resolved.
         file: PathBuf,
         /// The bytes so far.
@@ -21,9 +21,9 @@ pub(crate) enum Place {
     },
 }
 
-impl Place {
-    /// Opens standard output or `file`. A device or a pipe is written to directly. For a link, the file behind it is
-    /// written.
+impl Destination {
+    /// Opens standard output or `file`. A device or a pipe is written directly. For a symbolic link, its
+    /// target is written.
     ///
     /// # Errors
     ///
@@ -33,9 +33,9 @@ impl Place {
         if fs::metadata(file).is_ok_and(|metadata| !metadata.is_file()) {
             return Ok(Self::Stream(Box::new(File::options().write(true).open(file)?)));
         }
-        let file = behind_links(file)?;
+        let file = resolve_symlinks(file)?;
         probe(&file)?;
-        Ok(Self::Whole { file, bytes: Vec::new() })
+        Ok(Self::BufferedFile { file, bytes: Vec::new() })
     }
 
     /// Adds bytes.
@@ -43,10 +43,10 @@ impl Place {
     /// # Errors
     ///
     /// Returns an error if a stream cannot be written to.
-    pub(crate) fn write(&mut self, more: &[u8]) -> io::Result<()> {
+    pub(crate) fn write(&mut self, data: &[u8]) -> io::Result<()> {
         match self {
-            Self::Stream(writer) => writer.write_all(more).and_then(|()| writer.flush()),
-            Self::Whole { bytes, .. } => bytes.write_all(more),
+            Self::Stream(writer) => writer.write_all(data).and_then(|()| writer.flush()),
+            Self::BufferedFile { bytes, .. } => bytes.write_all(data),
         }
     }
 
@@ -57,18 +57,18 @@ impl Place {
     /// Returns an error if that fails. No partial file is left.
     pub(crate) fn finish(self) -> io::Result<()> {
         match self {
-            Self::Whole { file, bytes } => write(&file, bytes),
+            Self::BufferedFile { file, bytes } => write(&file, bytes),
             Self::Stream(_) => Ok(()),
         }
     }
 }
 
-/// Resolves links, also if the file behind them does not exist.
-fn behind_links(file: &Path) -> io::Result<PathBuf> {
+/// Resolves symbolic links, even if the final target does not exist.
+fn resolve_symlinks(file: &Path) -> io::Result<PathBuf> {
     let mut file = file.to_owned();
-    for _ in 0..LINKS {
+    for _ in 0..MAX_SYMLINKS {
         match fs::read_link(&file) {
-            Ok(next) => file = file.parent().unwrap_or(Path::new("")).join(next),
+            Ok(target) => file = file.parent().unwrap_or(Path::new("")).join(target),
             Err(_) => return Ok(file),
         }
     }

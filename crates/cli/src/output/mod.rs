@@ -14,8 +14,8 @@ pub(crate) mod wrap;
 use crate::args::choices::Color;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::files::{is_among, is_standard};
-use crate::output::destination::Place;
+use crate::files::{is_input_file, is_stdio};
+use crate::output::destination::Destination;
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
@@ -23,20 +23,20 @@ use std::env;
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
-use whitewater_report::page::{Page, Style};
-use whitewater_report::words::tame;
+use whitewater_report::format::sanitize;
+use whitewater_report::styled::{Style, StyledText};
 
 /// The destination of the results.
 pub(crate) struct Output {
-    place: Place,
+    destination: Destination,
     color: bool,
     /// The width of the terminal in columns, if it is one.
     width: Option<usize>,
     /// The first error.
     error: Option<io::Error>,
-    /// Its name in error messages.
+    /// The name of the destination in error messages.
     name: String,
-    standard: bool,
+    is_stdout: bool,
 }
 
 impl Output {
@@ -46,36 +46,36 @@ impl Output {
     ///
     /// Returns an error if the file cannot be written.
     pub(crate) fn open(file: Option<&Path>, color: Color) -> Result<Self, Error> {
-        let file = file.filter(|file| !is_standard(file));
+        let file = file.filter(|file| !is_stdio(file));
         let name = file.map_or("standard output".to_owned(), |file| file.display().to_string());
-        let place = Place::open(file).map_err(|error| verdict_on(&name, &error))?;
+        let destination = Destination::open(file).map_err(|error| report_write_error(&name, &error))?;
         let color = match color {
             Color::Always => true,
             Color::Never => false,
             Color::Auto => file.is_none() && is_colored(&io::stdout()),
         };
         let width = if file.is_none() { wrap::width() } else { None };
-        Ok(Self { place, color, width, error: None, name, standard: file.is_none() })
+        Ok(Self { destination, color, width, error: None, name, is_stdout: file.is_none() })
     }
 
-    /// Writes a page. Breaks lines that are too long for the terminal.
-    pub(crate) fn page(&mut self, page: &Page) {
-        let fitted = self.width.map(|width| wrap::fitted(page, width));
-        let page = fitted.as_ref().unwrap_or(page);
-        let text = if self.color { painted(page) } else { page.to_string() };
+    /// Writes styled text, wrapping lines that are too long for the terminal.
+    pub(crate) fn write_styled(&mut self, write_styled: &StyledText) {
+        let wrapped = self.width.map(|width| wrap::fit_to_width(write_styled, width));
+        let styled = wrapped.as_ref().unwrap_or(write_styled);
+        let text = if self.color { to_ansi(styled) } else { styled.to_string() };
         self.text(&escape_ci_commands(&text));
     }
 
     /// Writes text without changes.
     pub(crate) fn text(&mut self, text: &str) {
         if self.error.is_none() {
-            self.error = self.place.write(text.as_bytes()).err();
+            self.error = self.destination.write(text.as_bytes()).err();
         }
     }
 
     /// Returns true if this is standard output.
-    pub(crate) fn is_standard(&self) -> bool {
-        self.standard
+    pub(crate) fn is_stdout(&self) -> bool {
+        self.is_stdout
     }
 
     /// Returns true after an error. More output would be lost.
@@ -90,18 +90,22 @@ impl Output {
 
     /// Ends the output. Returns the first error, if there was one.
     pub(crate) fn finish(self) -> Result<(), Error> {
-        let Self { place, error, name, .. } = self;
-        let written = error.map_or_else(|| place.finish(), Err);
+        let Self { destination, error, name, .. } = self;
+        let written = error.map_or_else(|| destination.finish(), Err);
         match written {
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(verdict_on(&name, &error)),
+            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(report_write_error(&name, &error)),
             Ok(()) | Err(_) => Ok(()),
         }
     }
 
-    /// Like [`Output::finish`], for the result of a test. If its file cannot be written, an earlier result does
-    /// not remain there.
+    /// Like [`Output::finish`], for a test result. If the file cannot be written, removes any earlier
+    /// result from it.
     pub(crate) fn finish_result(self) -> Result<(), Error> {
-        let file = if let Place::Whole { file, .. } = &self.place { Some(file.clone()) } else { None };
+        let file = if let Destination::BufferedFile { file, .. } = &self.destination {
+            Some(file.clone())
+        } else {
+            None
+        };
         // The error precedes any warning about the earlier result.
         self.finish()
             .map_err(print_early)
@@ -109,20 +113,20 @@ impl Output {
     }
 
     /// Ends the output. Returns `exit` if there was no error.
-    pub(crate) fn end(self, exit: Exit) -> Result<Exit, Error> {
+    pub(crate) fn finish_with(self, exit: Exit) -> Result<Exit, Error> {
         self.finish().map(|()| exit)
     }
 }
 
 /// Prints a message to standard error, without control characters. An error here is ignored, because it could not be
 /// reported.
-pub(crate) fn say(message: impl Display) {
-    let _ = writeln!(io::stderr(), "{}", escape_ci_commands(&tame(message.to_string())));
+pub(crate) fn eprint(message: impl Display) {
+    let _ = writeln!(io::stderr(), "{}", escape_ci_commands(&sanitize(message.to_string())));
 }
 
 /// Prints an error and returns its exit code. Only for an error that is not passed on.
 pub(crate) fn print_error(error: Error) -> Exit {
-    error.to_text().into_iter().for_each(say);
+    error.render().into_iter().for_each(eprint);
     error.exit()
 }
 
@@ -135,9 +139,9 @@ pub(crate) fn print_early(error: Error) -> Error {
 /// Returns true if a stream gets colours by default. `CLICOLOR_FORCE=0` must not force colours, although anstream
 /// treats it as if it did.
 pub(crate) fn is_colored(stream: &impl RawStream) -> bool {
-    let is = |name, value| env::var_os(name).is_some_and(|set| set == value);
-    let able = || stream.is_terminal() && !is("CLICOLOR", "0") && !is("TERM", "dumb");
-    AutoStream::choice(stream) != ColorChoice::Never && (!is("CLICOLOR_FORCE", "0") || able())
+    let env_is = |name, value| env::var_os(name).is_some_and(|actual| actual == value);
+    let supports_color = || stream.is_terminal() && !env_is("CLICOLOR", "0") && !env_is("TERM", "dumb");
+    AutoStream::choice(stream) != ColorChoice::Never && (!env_is("CLICOLOR_FORCE", "0") || supports_color())
 }
 
 /// Checks that the output does not overwrite a scenario that the command reads.
@@ -145,8 +149,8 @@ pub(crate) fn is_colored(stream: &impl RawStream) -> bool {
 /// # Errors
 ///
 /// Returns an error if it does.
-pub(crate) fn spare_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<(), Error> {
-    match file.filter(|file| !is_standard(file) && is_among(file, inputs)) {
+pub(crate) fn protect_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<(), Error> {
+    match file.filter(|file| !is_stdio(file) && is_input_file(file, inputs)) {
         None => Ok(()),
         Some(file) => Err(Error::usage(format!(
             "refusing to overwrite {}: it is an input of this command",
@@ -156,7 +160,7 @@ pub(crate) fn spare_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<()
 }
 
 /// The error for a failed write. A closed pipe ends the command silently, with exit code 0.
-pub(crate) fn verdict_on(name: &str, error: &io::Error) -> Error {
+pub(crate) fn report_write_error(name: &str, error: &io::Error) -> Error {
     if error.kind() == ErrorKind::BrokenPipe {
         return Error::silent(Exit::Held);
     }
@@ -174,15 +178,15 @@ pub(crate) fn escape_ci_commands(text: &str) -> String {
     escaped.replace("##[", "##\\[").replace("##vso[", "##vso\\[")
 }
 
-fn painted(page: &Page) -> String {
+fn to_ansi(styled: &StyledText) -> String {
     let paint = |(style, text): (Style, &str)| {
-        let style = ansi(style);
+        let style = ansi_style(style);
         format!("{style}{text}{style:#}")
     };
-    page.spans().map(paint).collect()
+    styled.spans().map(paint).collect()
 }
 
-fn ansi(style: Style) -> anstyle::Style {
+fn ansi_style(style: Style) -> anstyle::Style {
     match style {
         Style::Plain => anstyle::Style::new(),
         Style::Good => AnsiColor::Green.on_default(),

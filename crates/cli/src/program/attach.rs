@@ -1,17 +1,17 @@
-//! Holds a run while the user attaches a native debugger.
+//! Pauses a run while the user attaches a native debugger.
 
-use crate::output::say;
+use crate::output::eprint;
 use std::io::stdin;
 
 /// Prints how to attach to the process that hosts the nodes, and waits for Enter.
-pub(crate) fn wait_for_debugger(process: u32) {
-    say(format_args!(
-        "In another terminal, run `gdb -p {process}` or `dlv attach {process}`, set a breakpoint \
+pub(crate) fn wait_for_debugger(pid: u32) {
+    eprint(format_args!(
+        "In another terminal, run `gdb -p {pid}` or `dlv attach {pid}`, set a breakpoint \
          and continue.\n\
          Then press Enter here to run the step."
     ));
     if !matches!(stdin().read_line(&mut String::new()), Ok(1..)) {
-        say("warning: standard input is closed, so the run continues; use --pause-at in a terminal");
+        eprint("warning: standard input is closed, so the run continues; use --pause-at in a terminal");
     }
 }
 

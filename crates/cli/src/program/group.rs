@@ -1,4 +1,4 @@
-//! Ends a program together with the processes that it has started.
+//! Terminates a program together with its child processes.
 
 #[cfg(unix)]
 use nix::sys::signal::{Signal, killpg};
@@ -9,25 +9,25 @@ use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
-static RUNNING: Mutex<Vec<Weak<Group>>> = Mutex::new(Vec::new());
+static RUNNING: Mutex<Vec<Weak<ProcessGroup>>> = Mutex::new(Vec::new());
 
 /// Kills all programs. One that loops would otherwise outlive this command.
-pub(crate) fn end_all() {
+pub(crate) fn kill_all() {
     for group in lock(&RUNNING).drain(..).filter_map(|group| group.upgrade()) {
-        group.end(Duration::ZERO);
+        group.terminate(Duration::ZERO);
     }
 }
 
 /// A process and its descendants.
-pub(super) struct Group {
+pub(super) struct ProcessGroup {
     leader: Mutex<Child>,
     /// The group is killed only once, because its ID can then be reused.
-    ended: Once,
+    killed: Once,
 }
 
-impl Group {
-    pub(super) fn of(leader: Child) -> Arc<Self> {
-        let group = Arc::new(Self { leader: Mutex::new(leader), ended: Once::new() });
+impl ProcessGroup {
+    pub(super) fn new(leader: Child) -> Arc<Self> {
+        let group = Arc::new(Self { leader: Mutex::new(leader), killed: Once::new() });
         let mut running = lock(&RUNNING);
         running.retain(|other| other.strong_count() > 0);
         running.push(Arc::downgrade(&group));
@@ -38,16 +38,16 @@ impl Group {
         lock(&self.leader).id()
     }
 
-    /// How the leader exited, if it has.
+    /// The exit status of the group leader, if it has exited.
     pub(super) fn status(&self) -> Option<ExitStatus> {
         lock(&self.leader).try_wait().ok().flatten()
     }
 
     /// Waits up to `grace` for the leader to exit, then kills every process that remains.
-    pub(super) fn end(&self, grace: Duration) {
-        self.ended.call_once(|| {
-            let began = Instant::now();
-            while self.status().is_none() && began.elapsed() < grace {
+    pub(super) fn terminate(&self, grace: Duration) {
+        self.killed.call_once(|| {
+            let started = Instant::now();
+            while self.status().is_none() && started.elapsed() < grace {
                 thread::sleep(Duration::from_millis(1));
             }
             #[cfg(unix)]

@@ -1,8 +1,8 @@
 //! Starts an external program and exchanges lines with it, within limits on time and size.
 
-use crate::output::say;
+use crate::output::eprint;
 use crate::program::attach::wait_for_debugger;
-use crate::program::group::Group;
+use crate::program::group::ProcessGroup;
 use crate::program::pipes::{Input, Output};
 use crate::program::stderr::Stderr;
 use crate::timeouts::Timeouts;
@@ -16,24 +16,24 @@ use std::time::{Duration, Instant};
 use whitewater_systems::program::Peer;
 
 /// How long a process may take to exit after it has closed a pipe.
-const TIME_TO_FAIL: Duration = Duration::from_secs(1);
+const CRASH_GRACE: Duration = Duration::from_secs(1);
 
 /// How long a process may take to exit after the end of its input.
-const TIME_TO_EXIT: Duration = Duration::from_millis(100);
+const EXIT_GRACE: Duration = Duration::from_millis(100);
 
 /// The longest response, in MiB.
 const MAX_RESPONSE_MIB: usize = 16;
 
-/// Tells a client to disable its own timeouts.
+/// The environment variable that tells a client library to disable its own timeouts.
 const DEBUG_VARIABLE: &str = "WHITEWATER_DEBUG";
 
-/// Tells a client the step timeout, so that it can report where a step hangs before it is killed.
+/// Passes the step timeout to a client library, so that it can report a hang before it is killed.
 const TIMEOUT_VARIABLE: &str = "WHITEWATER_STEP_TIMEOUT_MS";
 
 /// How to start a program.
-pub(super) struct Launch {
+pub(super) struct LaunchOptions {
     /// The executable and its arguments.
-    pub(super) words: Vec<String>,
+    pub(super) argv: Vec<String>,
     /// The working directory, if it is not ours.
     pub(super) folder: Option<PathBuf>,
     /// Whether to print its startup output, which belongs to no step.
@@ -43,9 +43,9 @@ pub(super) struct Launch {
     pub(super) timeouts: Timeouts,
 }
 
-impl Launch {
+impl LaunchOptions {
     fn command(&self) -> io::Result<Command> {
-        let executable = Path::new(&self.words[0]);
+        let executable = Path::new(&self.argv[0]);
         let folder = self.folder.as_deref().filter(|folder| !folder.as_os_str().is_empty());
         // Platforms differ in whether they resolve a relative path before or after changing the directory.
         let mut command = match folder.filter(|_| executable.components().count() > 1) {
@@ -66,20 +66,20 @@ impl Launch {
         command.env(TIMEOUT_VARIABLE, self.timeouts.program_step().as_millis().to_string());
         // Otherwise Python's sets iterate in a different order in each process.
         command.env("PYTHONHASHSEED", "0");
-        command.args(&self.words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.args(&self.argv[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
         Ok(command)
     }
 }
 
 /// A running program.
 pub(super) struct Process {
-    group: Arc<Group>,
+    group: Arc<ProcessGroup>,
     input: Option<Input>,
     output: BufReader<Output>,
     /// The part of the current response that has arrived.
     response: Vec<u8>,
     /// `None` if standard error is not captured.
-    errors: Option<Arc<Stderr>>,
+    stderr: Option<Arc<Stderr>>,
     /// Whether to print what the program writes to standard error before its first response.
     shows_startup: bool,
     /// `None` under a debugger.
@@ -89,8 +89,8 @@ pub(super) struct Process {
     has_timed_out: bool,
 }
 
-/// Why there is no response.
-enum Failure {
+/// The reason why the program gave no response.
+enum ExchangeError {
     Exited,
     TimedOut(Duration),
     TooLong,
@@ -102,24 +102,24 @@ impl Process {
     /// # Errors
     ///
     /// If it cannot be started.
-    pub(super) fn start(launch: &Launch, is_first: bool) -> Result<Self, String> {
-        let failed = |error| format!("cannot start `{}`: {error}", launch.words[0]);
-        let mut command = launch.command().map_err(failed)?;
+    pub(super) fn start(launch: &LaunchOptions, is_first: bool) -> Result<Self, String> {
+        let start_error = |error| format!("cannot start `{}`: {error}", launch.argv[0]);
+        let mut command = launch.command().map_err(start_error)?;
         let is_captured = is_first || !launch.is_debugged;
-        let (errors, pipe) = is_captured.then(Stderr::open).transpose().map_err(failed)?.unzip();
+        let (stderr, pipe) = is_captured.then(Stderr::open).transpose().map_err(start_error)?.unzip();
         let mut child =
-            command.stderr(pipe.map_or_else(Stdio::inherit, Stdio::from)).spawn().map_err(failed)?;
+            command.stderr(pipe.map_or_else(Stdio::inherit, Stdio::from)).spawn().map_err(start_error)?;
         let (input, output) = child
             .stdin
             .take()
             .zip(child.stdout.take())
             .ok_or("cannot open the program's standard streams")?;
         Ok(Self {
-            group: Group::of(child),
-            input: Some(Input::new(input).map_err(failed)?),
-            output: BufReader::with_capacity(1 << 16, Output::new(output).map_err(failed)?),
+            group: ProcessGroup::new(child),
+            input: Some(Input::new(input).map_err(start_error)?),
+            output: BufReader::with_capacity(1 << 16, Output::new(output).map_err(start_error)?),
             response: Vec::new(),
-            errors,
+            stderr,
             shows_startup: is_first && launch.shows_startup,
             timeouts: (!launch.is_debugged).then_some(launch.timeouts),
             has_started: false,
@@ -127,9 +127,9 @@ impl Process {
         })
     }
 
-    /// Writes events and reads as many `lines` into `response`.
-    fn exchange(&mut self, mut events: &[u8], mut lines: usize) -> Result<(), Failure> {
-        let began = Instant::now();
+    /// Writes `events`, and reads `lines` response lines into `response`.
+    fn exchange(&mut self, mut events: &[u8], mut lines: usize) -> Result<(), ExchangeError> {
+        let started = Instant::now();
         let timeout = self.timeouts.map(if self.has_started {
             Timeouts::program_step
         } else {
@@ -139,7 +139,7 @@ impl Process {
         self.response.clear();
         loop {
             match self.transfer(&mut events, &mut lines) {
-                Ok(()) if self.response.len() > MAX_RESPONSE_MIB << 20 => return Err(Failure::TooLong),
+                Ok(()) if self.response.len() > MAX_RESPONSE_MIB << 20 => return Err(ExchangeError::TooLong),
                 Ok(()) if lines == 0 => return Ok(()),
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
@@ -150,10 +150,13 @@ impl Process {
                 }
                 // The last response before an exit needs no newline.
                 Err(_) if lines == 1 && self.response.ends_with(b"}") => return Ok(()),
-                Err(_) => return Err(Failure::Exited),
+                Err(_) => return Err(ExchangeError::Exited),
             }
-            if let Some(timeout) = timeout.filter(|timeout| began.elapsed() >= *timeout) {
-                return Err(self.group.status().map_or(Failure::TimedOut(timeout), |_| Failure::Exited));
+            if let Some(timeout) = timeout.filter(|timeout| started.elapsed() >= *timeout) {
+                return Err(self
+                    .group
+                    .status()
+                    .map_or(ExchangeError::TimedOut(timeout), |_| ExchangeError::Exited));
             }
         }
     }
@@ -169,33 +172,33 @@ impl Process {
             }
         }
         let mut available = self.output.fill_buf()?;
-        let before = available.len();
+        let available_len = available.len();
         while *lines > 0 && available.read_until(b'\n', &mut self.response)? > 0 {
             *lines -= usize::from(self.response.ends_with(b"\n"));
         }
-        let length = before - available.len();
+        let length = available_len - available.len();
         self.output.consume(length);
         if length == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
     }
 
     /// Ends the program, and describes the failure with the last lines that it logged.
-    fn abort(&mut self, failure: &Failure) -> String {
-        self.has_timed_out = matches!(failure, Failure::TimedOut(_));
-        if matches!(failure, Failure::Exited) {
+    fn abort(&mut self, failure: &ExchangeError) -> String {
+        self.has_timed_out = matches!(failure, ExchangeError::TimedOut(_));
+        if matches!(failure, ExchangeError::Exited) {
             self.input = None;
-            self.group.end(TIME_TO_FAIL);
+            self.group.terminate(CRASH_GRACE);
         } else {
-            self.group.end(Duration::ZERO);
+            self.group.terminate(Duration::ZERO);
         }
         let cause = match (failure, self.group.status()) {
-            (Failure::Exited, Some(status)) => format!("the program exited ({status})"),
-            (Failure::Exited, None) => "the program exited".to_owned(),
-            (Failure::TimedOut(timeout), _) => self.timeout_message(*timeout),
-            (Failure::TooLong, _) => {
+            (ExchangeError::Exited, Some(status)) => format!("the program exited ({status})"),
+            (ExchangeError::Exited, None) => "the program exited".to_owned(),
+            (ExchangeError::TimedOut(timeout), _) => self.timeout_message(*timeout),
+            (ExchangeError::TooLong, _) => {
                 format!("the response exceeds the limit of {MAX_RESPONSE_MIB} MiB; check for an endless loop")
             }
         };
-        let log = self.errors.as_deref().map(Stderr::last_lines).unwrap_or_default();
+        let log = self.stderr.as_deref().map(Stderr::last_lines).unwrap_or_default();
         log.lines()
             .filter(|line| !line.trim().is_empty())
             .fold(cause, |text, line| text + "\n        " + line)
@@ -217,17 +220,17 @@ impl Process {
 }
 
 impl Peer for Process {
-    fn ask(&mut self, line: &[u8], answer: &mut String) -> Result<(), String> {
-        self.ask_all(line, 1, answer)
+    fn ask(&mut self, line: &[u8], response: &mut String) -> Result<(), String> {
+        self.ask_all(line, 1, response)
     }
 
-    fn ask_all(&mut self, lines: &[u8], count: usize, answers: &mut String) -> Result<(), String> {
+    fn ask_all(&mut self, lines: &[u8], count: usize, responses: &mut String) -> Result<(), String> {
         self.exchange(lines, count).map_err(|failure| self.abort(&failure))?;
         self.has_started = true;
         if std::mem::take(&mut self.shows_startup) {
-            self.log().lines().for_each(say);
+            self.log().lines().for_each(eprint);
         }
-        answers.push_str(str::from_utf8(&self.response).map_err(|error| {
+        responses.push_str(str::from_utf8(&self.response).map_err(|error| {
             format!("invalid response at byte {}; encode it as UTF-8", error.valid_up_to() + 1)
         })?);
         Ok(())
@@ -238,7 +241,7 @@ impl Peer for Process {
     }
 
     fn unasked(&mut self) -> Option<String> {
-        let has_more = self.errors.as_ref().is_some_and(|errors| errors.begin_step(self.output.get_ref()));
+        let has_more = self.stderr.as_ref().is_some_and(|stderr| stderr.begin_step(self.output.get_ref()));
         if self.output.buffer().is_empty() && !has_more {
             return None;
         }
@@ -247,7 +250,7 @@ impl Peer for Process {
     }
 
     fn log(&mut self) -> String {
-        self.errors.as_deref().map(Stderr::of_step).unwrap_or_default()
+        self.stderr.as_deref().map(Stderr::step_output).unwrap_or_default()
     }
 
     fn wait_for_debugger(&mut self) {
@@ -258,6 +261,6 @@ impl Peer for Process {
 impl Drop for Process {
     fn drop(&mut self) {
         self.input = None;
-        self.group.end(TIME_TO_EXIT);
+        self.group.terminate(EXIT_GRACE);
     }
 }

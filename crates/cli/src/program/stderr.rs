@@ -18,7 +18,7 @@ use std::thread;
 /// How much of a step's output is kept, in bytes from the end.
 const MAX_STEP_BYTES: usize = 256 << 10;
 
-/// How much of it a failure message quotes.
+/// The maximum number of bytes that a failure message quotes.
 const MAX_QUOTED_BYTES: usize = 2_000;
 
 /// The size of one read.
@@ -27,11 +27,11 @@ const CHUNK: usize = 8 << 10;
 static HAS_LOGGED: AtomicBool = AtomicBool::new(false);
 
 /// The pipes that are still open.
-static OPEN: Mutex<Vec<Weak<Stderr>>> = Mutex::new(Vec::new());
+static OPEN_PIPES: Mutex<Vec<Weak<Stderr>>> = Mutex::new(Vec::new());
 
 /// Returns true if any process has written to standard error after its handshake.
 pub(crate) fn has_logged() -> bool {
-    let open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let open = OPEN_PIPES.lock().unwrap_or_else(PoisonError::into_inner);
     open.iter().filter_map(Weak::upgrade).for_each(|stderr| _ = stderr.drain());
     HAS_LOGGED.load(Ordering::Relaxed)
 }
@@ -69,7 +69,7 @@ impl Stderr {
     pub(super) fn open() -> io::Result<(Arc<Self>, PipeWriter)> {
         let (pipe, writer) = io::pipe()?;
         let stderr = Arc::new(Self { pipe, output: Mutex::default() });
-        let mut open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = OPEN_PIPES.lock().unwrap_or_else(PoisonError::into_inner);
         open.retain(|other| other.strong_count() > 0);
         open.push(Arc::downgrade(&stderr));
         let shared = Arc::clone(&stderr);
@@ -87,7 +87,7 @@ impl Stderr {
     }
 
     /// The output of the current step.
-    pub(super) fn of_step(&self) -> String {
+    pub(super) fn step_output(&self) -> String {
         self.drain();
         tail(&self.lock().current, MAX_STEP_BYTES)
     }

@@ -1,6 +1,6 @@
 //! Finds the project file in the current directory or above it, without leaving the repository.
 
-use crate::files::error::Trouble;
+use crate::files::error::FileError;
 use crate::project::FILE_NAME;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 const MAX_ENTRIES: usize = 20_000;
 
 /// Folders that the search of subfolders skips.
-const GENERATED: [&str; 6] = [".git", ".hg", ".jj", ".cache", "target", "node_modules"];
+const SKIPPED_DIRS: [&str; 6] = [".git", ".hg", ".jj", ".cache", "target", "node_modules"];
 
 /// The nearest project file, relative to the current directory.
 ///
 /// # Errors
 ///
 /// Returns an error if another user may have planted it. Ignoring it could pass a test of the wrong system.
-pub(crate) fn discover() -> Result<Option<PathBuf>, Box<Trouble>> {
+pub(crate) fn discover() -> Result<Option<PathBuf>, Box<FileError>> {
     let depth = std::env::current_dir().map_or(1, |current| current.ancestors().count());
     let mut folder = PathBuf::new();
     for _ in 0..depth {
@@ -28,7 +28,7 @@ pub(crate) fn discover() -> Result<Option<PathBuf>, Box<Trouble>> {
             }
             let help = format!("pass `--project {}` to trust it, or `--no-project`", file.display());
             let message = "this project file belongs to another user, and can run commands";
-            return Err(Box::new(Trouble::of_file(&file, message).with_help(&help)));
+            return Err(Box::new(FileError::for_file(&file, message).with_help(&help)));
         }
         // In a worktree or a submodule, `.git` is a file.
         if [".git", ".hg", ".jj"].iter().any(|marker| folder.join(marker).symlink_metadata().is_ok()) {
@@ -40,7 +40,7 @@ pub(crate) fn discover() -> Result<Option<PathBuf>, Box<Trouble>> {
 }
 
 /// The project file in the nearest subfolder of the current directory. It is never used, only reported.
-pub(crate) fn in_subfolder() -> Option<PathBuf> {
+pub(crate) fn find_in_subfolder() -> Option<PathBuf> {
     let (mut folders, mut budget) = (VecDeque::from([PathBuf::new()]), MAX_ENTRIES);
     while let Some(folder) = folders.pop_front() {
         let file = folder.join(FILE_NAME);
@@ -53,7 +53,7 @@ pub(crate) fn in_subfolder() -> Option<PathBuf> {
         // Links are not followed: they can form cycles, or lead out of the repository.
         let subfolders = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
         let mut names = Vec::from_iter(subfolders.map(|entry| entry.file_name()));
-        names.retain(|name| GENERATED.iter().all(|generated| name != generated));
+        names.retain(|name| SKIPPED_DIRS.iter().all(|generated| name != generated));
         names.sort();
         folders.extend(names.iter().map(|name| folder.join(name)));
     }
@@ -67,9 +67,9 @@ fn is_trusted(file: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;
     let user = nix::unistd::geteuid().as_raw();
     // A container often runs as another user than the one who owns the checkout.
-    let checkout = Path::new(".").metadata().map_or(user, |folder| folder.uid());
+    let checkout_owner = Path::new(".").metadata().map_or(user, |folder| folder.uid());
     let entries = [file.symlink_metadata(), file.metadata()];
-    entries.iter().flatten().all(|entry| [0, user, checkout].contains(&entry.uid()))
+    entries.iter().flatten().all(|entry| [0, user, checkout_owner].contains(&entry.uid()))
 }
 
 /// Trusts the current directory, the user's profile, and repositories below a drive's root.

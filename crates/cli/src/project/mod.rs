@@ -7,15 +7,15 @@ mod reader;
 pub(crate) mod scaffold;
 mod validate;
 
-use crate::files::error::Trouble;
+use crate::files::error::FileError;
 use crate::files::read;
-use crate::project::options::Allowed;
+use crate::project::options::AllowedValues;
 use crate::timeouts::Timeouts;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_check::exemptions::Exemptions;
-use whitewater_scenario::plan::{CrashLeaves, PROGRAM, Plan};
+use whitewater_scenario::plan::{CrashMode, EXTERNAL_SYSTEM, Plan};
 use whitewater_scenario::scenario::Diagnostic;
 
 /// The name of the project file.
@@ -35,7 +35,7 @@ pub(crate) struct Project {
     pub(crate) settle_within: Option<u64>,
     pub(crate) scenarios: Vec<PathBuf>,
     pub(crate) regressions: PathBuf,
-    pub(crate) options: BTreeMap<String, Allowed>,
+    pub(crate) options: BTreeMap<String, AllowedValues>,
     pub(crate) ordered_links: bool,
     pub(crate) ordered_writes: bool,
     pub(crate) exemptions: Exemptions,
@@ -62,21 +62,22 @@ impl Project {
     /// # Errors
     ///
     /// Returns every error in it, in the order of the text.
-    pub(crate) fn read(file: &Path) -> Result<Self, Vec<Trouble>> {
-        let text = read(file).map_err(|trouble| vec![*trouble])?;
-        parse::parse(file, text.trim_start_matches('\u{feff}'))
-            .map_err(|errors| errors.iter().map(|error| Trouble::of_text(&error.file, error)).collect())
+    pub(crate) fn read(file: &Path) -> Result<Self, Vec<FileError>> {
+        let text = read(file).map_err(|error| vec![*error])?;
+        parse::parse(file, text.trim_start_matches('\u{feff}')).map_err(|errors| {
+            errors.iter().map(|error| FileError::from_diagnostic(&error.file, error)).collect()
+        })
     }
 
     /// The name that scenarios use for the project's system, if the file selects one.
     pub(crate) fn system_name(&self) -> Option<&str> {
-        self.program.as_ref().map(|_| PROGRAM).or(self.system.as_deref())
+        self.program.as_ref().map(|_| EXTERNAL_SYSTEM).or(self.system.as_deref())
     }
 
     /// An error at the value of a dotted key, such as `options.pre_vote` or `scenarios.0`.
-    pub(crate) fn error(&self, key: &str, message: &str, help: Option<String>) -> Trouble {
+    pub(crate) fn error(&self, key: &str, message: &str, help: Option<String>) -> FileError {
         let (file, span) = (self.file.display().to_string(), self.spans.get(key).cloned().unwrap_or(0..0));
-        Trouble::of_text(&file, &Diagnostic::at(&file, &self.text, span, message, help))
+        FileError::from_diagnostic(&file, &Diagnostic::at(&file, &self.text, span, message, help))
     }
 
     /// Applies the assumptions to a saved plan, and moves each option to the nearest allowed value.
@@ -85,7 +86,7 @@ impl Project {
             plan.system.options.entry(name.clone()).or_default();
         }
         for (name, value) in &mut plan.system.options {
-            if let Some(allowed) = self.options.get(options::without_node(name)) {
+            if let Some(allowed) = self.options.get(options::strip_node_prefix(name)) {
                 *value = allowed.nearest(*value);
             }
         }
@@ -94,8 +95,8 @@ impl Project {
         if self.ordered_links {
             plan.network = plan.network.clone().in_order();
         }
-        if self.ordered_writes && plan.disk.crash_leaves == CrashLeaves::Any {
-            plan.disk.crash_leaves = CrashLeaves::Some;
+        if self.ordered_writes && plan.disk.crash_leaves == CrashMode::Any {
+            plan.disk.crash_leaves = CrashMode::Some;
         }
     }
 }

@@ -1,18 +1,18 @@
 //! The values that a project allows for an option of its system.
 
 use serde_json::{Value, json};
-use whitewater_scenario::single::of_one_node;
+use whitewater_scenario::per_node::split_node_prefix;
 
 /// The values of one key in `[options]`. There is at least one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Allowed {
+pub(crate) enum AllowedValues {
     /// A list, or a single fixed value.
     OneOf(Vec<u64>),
     /// An inclusive range.
     Between(u64, u64),
 }
 
-impl Allowed {
+impl AllowedValues {
     /// The same values in the syntax of scenarios.
     pub(crate) fn to_json(&self) -> Value {
         match self {
@@ -33,7 +33,9 @@ impl Allowed {
     /// The allowed value that is closest to `value`.
     pub(crate) fn nearest(&self, value: u64) -> u64 {
         match self {
-            Self::OneOf(all) => all.iter().copied().min_by_key(|one| one.abs_diff(value)).unwrap_or(value),
+            Self::OneOf(values) => {
+                values.iter().copied().min_by_key(|allowed| allowed.abs_diff(value)).unwrap_or(value)
+            }
             Self::Between(min, max) => value.clamp(*min, *max),
         }
     }
@@ -51,6 +53,6 @@ impl Allowed {
 }
 
 /// The name of an option without a prefix such as `n3.`.
-pub(crate) fn without_node(option: &str) -> &str {
-    of_one_node(option).map_or(option, |(_, name)| name)
+pub(crate) fn strip_node_prefix(option: &str) -> &str {
+    split_node_prefix(option).map_or(option, |(_, name)| name)
 }

@@ -1,8 +1,8 @@
 //! The keys of the project file, and the rules for their values.
 
 use crate::command_line;
-use crate::files::names::HOME;
-use crate::project::options::Allowed;
+use crate::files::names::SCENARIO_DIR;
+use crate::project::options::AllowedValues;
 use crate::project::reader::{Item, Reader, collect_spans, suggestion};
 use crate::project::{Profile, Project};
 use crate::timeouts::{self, Timeouts};
@@ -29,11 +29,11 @@ const KEYS: [&str; 13] = [
     "settle_within",
 ];
 
-/// The keys of a known failure that say how often it occurs.
-const FREQUENCY: [&str; 2] = ["runs", "budget"];
+/// The keys that record how often a known failure occurs.
+const FREQUENCY_KEYS: [&str; 2] = ["runs", "budget"];
 
 /// The default folder for regression tests.
-const REGRESSIONS: &str = "whitewater-regressions";
+const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 
 /// Parses `text`, the content of `file`.
 pub(super) fn parse(file: &Path, text: &str) -> Result<Project, Vec<Diagnostic>> {
@@ -62,8 +62,8 @@ impl<'a> Reader<'a> {
         let [start_timeout, step_timeout, settle_within] =
             ["start_timeout", "step_timeout", "settle_within"].map(|key| self.timeout(table.get(key)?));
         let waivers = self.list(table.get("waiver"), "`[[waiver]]`, with double brackets", Self::waiver);
-        let what = "`[[known_failure]]`, with double brackets";
-        let known_failures = self.list(table.get("known_failure"), what, Self::known_failure);
+        let expected = "`[[known_failure]]`, with double brackets";
+        let known_failures = self.list(table.get("known_failure"), expected, Self::known_failure);
         let mut spans = BTreeMap::new();
         collect_spans(&document, "", &mut spans);
         let [ordered_links, ordered_writes] =
@@ -76,7 +76,7 @@ impl<'a> Reader<'a> {
             timeouts: Timeouts { start_timeout, step_timeout },
             settle_within: settle_within.map(|time| time.as_nanos() as u64),
             scenarios: self.scenarios(table.get("scenarios"), &folder),
-            regressions: folder.join(regressions.as_deref().unwrap_or(REGRESSIONS)),
+            regressions: folder.join(regressions.as_deref().unwrap_or(DEFAULT_REGRESSIONS_DIR)),
             options: table.get("options").and_then(|item| self.options(item)).unwrap_or_default(),
             ordered_links,
             ordered_writes,
@@ -90,10 +90,10 @@ impl<'a> Reader<'a> {
 
     fn program(&mut self, item: &Item<'a>) -> Option<String> {
         let command = self.string(item)?;
-        let words = command_line::split(&command).unwrap_or_default();
-        if words.is_empty() {
+        let args = command_line::split(&command).unwrap_or_default();
+        if args.is_empty() {
             self.error(item.span(), "the command is empty or has an unclosed quote", None);
-        } else if words.iter().any(|word| ["&&", "||", "|"].contains(&word.as_str())) {
+        } else if args.iter().any(|arg| ["&&", "||", "|"].contains(&arg.as_str())) {
             let help = "put build steps in `build`, or wrap the command in sh -c '...'";
             self.error(item.span(), "`program` does not run in a shell", Some(help.to_owned()));
         }
@@ -102,28 +102,30 @@ impl<'a> Reader<'a> {
 
     fn timeout(&mut self, item: &Item<'a>) -> Option<Duration> {
         let text = item.get_ref().as_str().or_else(|| self.expected(item, "a duration such as \"30s\""))?;
-        timeouts::parse(text).map_err(|why| self.error(item.span(), why, None)).ok()
+        timeouts::parse(text).map_err(|reason| self.error(item.span(), reason, None)).ok()
     }
 
     fn scenarios(&mut self, item: Option<&Item<'a>>, folder: &Path) -> Vec<PathBuf> {
-        if item.is_none() && folder.join(HOME).is_dir() {
-            return vec![folder.join(HOME)];
+        if item.is_none() && folder.join(SCENARIO_DIR).is_dir() {
+            return vec![folder.join(SCENARIO_DIR)];
         }
-        let what = "a list of paths, such as [\"scenarios\"]";
-        self.list(item, what, |reader, path| Some(folder.join(reader.string(path)?)))
+        let expected = "a list of paths, such as [\"scenarios\"]";
+        self.list(item, expected, |reader, path| Some(folder.join(reader.string(path)?)))
     }
 
-    fn options(&mut self, item: &Item<'a>) -> Option<BTreeMap<String, Allowed>> {
+    fn options(&mut self, item: &Item<'a>) -> Option<BTreeMap<String, AllowedValues>> {
         let mut options = BTreeMap::new();
-        for (key, value) in self.map(item)? {
+        for (key, value) in self.any_table(item)? {
             let name = key.get_ref().to_string();
-            let is_word = name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
+            let is_valid_name = name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
                 && name.starts_with(|c: char| c.is_ascii_alphabetic());
             let help = match name.as_str() {
                 "bug" => Some("plant a bug with `--bug`".to_owned()),
                 "ordered_links" | "ordered_writes" => Some("move it to the table `[assume]`".to_owned()),
-                _ if !is_word => Some("use letters, digits, `_` and `-`, beginning with a letter".to_owned()),
-                _ => self.misplaced(&name),
+                _ if !is_valid_name => {
+                    Some("use letters, digits, `_` and `-`, beginning with a letter".to_owned())
+                }
+                _ => self.misplaced_key_help(&name),
             };
             match help {
                 Some(_) => self.error(key.span(), &format!("`{name}` cannot be an option"), help),
@@ -133,24 +135,24 @@ impl<'a> Reader<'a> {
         Some(options)
     }
 
-    fn allowed(&mut self, item: &Item<'a>) -> Option<Allowed> {
+    fn allowed(&mut self, item: &Item<'a>) -> Option<AllowedValues> {
         let value = item.get_ref();
         if value.is_table() {
             self.table(item, &["min", "max"])?;
             let [min, max] =
-                ["min", "max"].map(|key| self.required(item, key).and_then(|end| self.number(end, 0)));
+                ["min", "max"].map(|key| self.required(item, key).and_then(|bound| self.number(bound, 0)));
             let (min, max) = (min?, max?);
             if min > max {
                 self.error(item.span(), &format!("`min` ({min}) is greater than `max` ({max})"), None);
             }
-            Some(Allowed::Between(min, max))
+            Some(AllowedValues::Between(min, max))
         } else if let Some(values) = value.as_array() {
             if values.is_empty() {
                 self.error(item.span(), "the list needs at least one value", None);
             }
-            Some(Allowed::OneOf(values.iter().filter_map(|value| self.option_value(value)).collect()))
+            Some(AllowedValues::OneOf(values.iter().filter_map(|value| self.option_value(value)).collect()))
         } else if value.is_bool() || value.is_integer() {
-            Some(Allowed::OneOf(vec![self.option_value(item)?]))
+            Some(AllowedValues::OneOf(vec![self.option_value(item)?]))
         } else {
             self.expected(item, "a whole number, a boolean, a list or { min = 1, max = 8 }")
         }
@@ -171,21 +173,24 @@ impl<'a> Reader<'a> {
 
     fn waiver(&mut self, item: &Item<'a>) -> Option<Waiver> {
         let [property, reason] = self.strings(item, ["property", "reason"], &[])?;
-        Waiver::new(&property?, &reason?, Source::Project).map_err(|error| self.invalid(item, &error)).ok()
+        Waiver::new(&property?, &reason?, Source::Project)
+            .map_err(|error| self.report_invalid(item, &error))
+            .ok()
     }
 
     fn known_failure(&mut self, item: &Item<'a>) -> Option<KnownFailure> {
-        let [property, cause, reason] = self.strings(item, ["property", "cause", "reason"], &FREQUENCY)?;
+        let [property, cause, reason] =
+            self.strings(item, ["property", "cause", "reason"], &FREQUENCY_KEYS)?;
         let recorded = self.frequency(item);
-        let known = KnownFailure::new(&property?, &cause?, &reason?, Source::Project);
-        let mut known = known.map_err(|error| self.invalid(item, &error)).ok()?;
-        known.recorded = recorded;
-        Some(known)
+        let failure = KnownFailure::new(&property?, &cause?, &reason?, Source::Project);
+        let mut failure = failure.map_err(|error| self.report_invalid(item, &error)).ok()?;
+        failure.recorded = recorded;
+        Some(failure)
     }
 
     /// The frequency of a known failure, which has either both of its keys or neither.
     fn frequency(&mut self, item: &Item<'a>) -> Option<Frequency> {
-        FREQUENCY.iter().find_map(|key| item.get_ref().get(*key))?;
+        FREQUENCY_KEYS.iter().find_map(|key| item.get_ref().get(*key))?;
         let runs = self.required(item, "runs").and_then(|runs| self.number(runs, 0));
         let budget = self.required(item, "budget").and_then(|budget| self.number(budget, 1));
         Some(Frequency::new(runs?, budget?))
@@ -202,7 +207,7 @@ impl<'a> Reader<'a> {
         Some(keys.map(|key| self.required(item, key).and_then(|value| self.string(value))))
     }
 
-    fn invalid(&mut self, table: &Item<'a>, error: &InvalidExemption) {
+    fn report_invalid(&mut self, table: &Item<'a>, error: &InvalidExemption) {
         let item = table.get_ref().get(error.field()).unwrap_or(table);
         let property = item.get_ref().as_str().filter(|_| error.field() == "property");
         let help = property.and_then(|name| suggestion(name, Property::ALL.map(Property::name)));
@@ -210,7 +215,7 @@ impl<'a> Reader<'a> {
     }
 
     fn profiles(&mut self, item: &Item<'a>) -> Option<BTreeMap<String, Profile>> {
-        let profiles = self.map(item)?.iter();
+        let profiles = self.any_table(item)?.iter();
         Some(
             profiles
                 .filter_map(|(name, item)| Some((name.get_ref().to_string(), self.profile(item)?)))
@@ -232,11 +237,11 @@ impl<'a> Reader<'a> {
     }
 
     fn new_seeds(&mut self, item: &Item<'a>) -> bool {
-        let word = item.get_ref().as_str();
-        if !matches!(word, Some("fixed" | "new")) {
+        let mode = item.get_ref().as_str();
+        if !matches!(mode, Some("fixed" | "new")) {
             let help = "`budget` sets how many seeds run".to_owned();
             self.error(item.span(), "expected \"fixed\" or \"new\"", Some(help));
         }
-        word == Some("new")
+        mode == Some("new")
     }
 }

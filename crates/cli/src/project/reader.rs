@@ -10,7 +10,7 @@ use whitewater_scenario::scenario::Diagnostic;
 /// A TOML value and its position.
 pub(super) type Item<'a> = Spanned<DeValue<'a>>;
 
-/// A document that is being read. A method that returns `None` has recorded an error.
+/// Reads values from a TOML document. A method that returns `None` has recorded an error.
 pub(super) struct Reader<'a> {
     pub(super) file: &'a str,
     pub(super) text: &'a str,
@@ -38,30 +38,34 @@ impl<'a> Reader<'a> {
     }
 
     /// Records that `item` has the wrong type.
-    pub(super) fn expected<T>(&mut self, item: &Item<'_>, what: &str) -> Option<T> {
-        self.error(item.span(), &format!("expected {what}, found {}", item.get_ref().type_str()), None);
+    pub(super) fn expected<T>(&mut self, item: &Item<'_>, description: &str) -> Option<T> {
+        self.error(
+            item.span(),
+            &format!("expected {description}, found {}", item.get_ref().type_str()),
+            None,
+        );
         None
     }
 
     /// A table with any keys.
-    pub(super) fn map<'t>(&mut self, item: &'t Item<'a>) -> Option<&'t DeTable<'a>> {
+    pub(super) fn any_table<'t>(&mut self, item: &'t Item<'a>) -> Option<&'t DeTable<'a>> {
         item.get_ref().as_table().or_else(|| self.expected(item, "a table"))
     }
 
     /// A table that may only have these keys.
     pub(super) fn table<'t>(&mut self, item: &'t Item<'a>, known: &[&str]) -> Option<&'t DeTable<'a>> {
-        let table = self.map(item)?;
+        let table = self.any_table(item)?;
         for key in table.keys().filter(|key| !known.contains(&key.get_ref().as_ref())) {
             let name = key.get_ref();
             let message = format!("unknown key `{name}`, expected one of: {}", known.join(", "));
-            let help = self.misplaced(name).or_else(|| suggestion(name, known.iter().copied()));
+            let help = self.misplaced_key_help(name).or_else(|| suggestion(name, known.iter().copied()));
             self.error(key.span(), &message, help);
         }
         Some(table)
     }
 
     /// The advice for a top-level key that was found in a table.
-    pub(super) fn misplaced(&self, key: &str) -> Option<String> {
+    pub(super) fn misplaced_key_help(&self, key: &str) -> Option<String> {
         self.top_level.contains(&key).then(|| format!("move `{key}` above the first table header"))
     }
 
@@ -95,24 +99,27 @@ impl<'a> Reader<'a> {
         number
     }
 
-    /// The valid elements of an optional array. `what` describes the array.
+    /// The valid elements of an optional array. `description` describes the array.
     pub(super) fn list<T>(
         &mut self,
         item: Option<&Item<'a>>,
-        what: &str,
+        description: &str,
         mut element: impl FnMut(&mut Self, &Item<'a>) -> Option<T>,
     ) -> Vec<T> {
-        let array = item.and_then(|item| item.get_ref().as_array().or_else(|| self.expected(item, what)));
+        let array =
+            item.and_then(|item| item.get_ref().as_array().or_else(|| self.expected(item, description)));
         array.into_iter().flatten().filter_map(|item| element(self, item)).collect()
     }
 }
 
 /// Suggests the known word that is closest to an unknown one.
 pub(super) fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
-    nearest(word, known).filter(|near| *near != word).map(|near| format!("did you mean `{near}`?"))
+    nearest(word, known)
+        .filter(|candidate| *candidate != word)
+        .map(|candidate| format!("did you mean `{candidate}`?"))
 }
 
-/// The remedy for common syntax errors in this line.
+/// Suggests a fix for common syntax errors in this line.
 fn syntax_help(line: &str) -> Option<&'static str> {
     if line.contains(['“', '”', '‘', '’']) {
         Some("replace the typographic quotes with \"")

@@ -1,27 +1,27 @@
 //! Reads the failure that a capsule records, and explains it.
 
 use crate::error::Error;
-use crate::input::load::{Loaded, load_file};
+use crate::input::load::{LoadedScenario, load_file};
 use crate::input::single_run;
-use crate::output::{print_error, say};
+use crate::output::{eprint, print_error};
 use std::path::Path;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::replay::replay as run_again;
-use whitewater_campaign::shrink::needs_of_capsule;
-use whitewater_campaign::why::Story;
-use whitewater_report::shrunk::needs;
-use whitewater_report::subject::{Asked, Subject};
-use whitewater_scenario::ladder::{Ladder, decode};
+use whitewater_campaign::shrink::needed_faults_of_capsule;
+use whitewater_campaign::why::Explanation;
+use whitewater_report::shrunk::describe_faults;
+use whitewater_report::subject::{CommandOptions, Subject};
+use whitewater_scenario::ladder::{DigestLadder, decode};
 use whitewater_scenario::scenario::Seeds;
-use whitewater_scenario::scenario::found::Found;
+use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::verdict::Verdict;
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
-/// A scenario that records a finding.
+/// A saved failing run: a scenario that records a failure.
 pub(crate) struct Capsule {
-    pub(crate) loaded: Loaded,
-    pub(crate) found: Found,
-    pub(crate) ladder: Option<Ladder>,
+    pub(crate) loaded: LoadedScenario,
+    pub(crate) failure: RecordedFailure,
+    pub(crate) ladder: Option<DigestLadder>,
     pub(crate) seed: u64,
 }
 
@@ -31,53 +31,58 @@ impl Capsule {
         &'a self,
         overrides: &'a Overrides,
         program: &str,
-        systems: &[Listed],
+        systems: &[SystemEntry],
     ) -> Result<Batch<'a>, Error> {
         single_run::batch(&self.loaded, self.seed, overrides, program, systems)
     }
 
-    /// The same run, in the form for reports.
+    /// Describes the run for reports.
     pub(crate) fn subject(&self, program: &str) -> Subject {
         single_run::subject(
             &self.loaded,
             self.seed,
-            Asked { program: program.to_owned(), ..Asked::default() },
+            CommandOptions { program: program.to_owned(), ..CommandOptions::default() },
         )
     }
 }
 
 /// Returns the capsule in a scenario, or an error if it is not one.
-pub(crate) fn capsule_of(loaded: Loaded, quiet: bool, program: &str) -> Result<Capsule, Error> {
-    let wrong = |what: &str| single_run::refuse(&loaded, what);
-    let Some(found) = loaded.scenario.found().cloned() else {
+pub(crate) fn into_capsule(loaded: LoadedScenario, quiet: bool, program: &str) -> Result<Capsule, Error> {
+    let invalid = |message: &str| single_run::usage_error(&loaded, message);
+    let Some(failure) = loaded.scenario.recorded_failure().cloned() else {
         let file = &loaded.file;
-        return Err(wrong(&format!(
+        return Err(invalid(&format!(
             "not a capsule: it has no `found` section; add -i to debug it, or run it: `{program} run {file}`"
         )));
     };
     let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = loaded.scenario.seeds() else {
-        return Err(wrong("invalid capsule: it has no `seed`"));
+        return Err(invalid("invalid capsule: it has no `seed`"));
     };
     if !quiet {
-        loaded.warnings().for_each(say);
+        loaded.warnings().for_each(eprint);
     }
-    let ladder = found.ladder.as_deref().and_then(decode);
-    Ok(Capsule { found, ladder, seed, loaded })
+    let ladder = failure.ladder.as_deref().and_then(decode);
+    Ok(Capsule { failure, ladder, seed, loaded })
 }
 
-/// Describes the faults that the violation needs.
-pub(crate) fn needed_in_words(capsule: &Capsule, batch: &Batch<'_>) -> Option<Vec<String>> {
-    needs_of_capsule(&capsule.found, batch).map(|places| needs(&batch.plan(capsule.seed), &places))
+/// Describes the faults that are required to trigger the violation.
+pub(crate) fn describe_required_faults(capsule: &Capsule, batch: &Batch<'_>) -> Option<Vec<String>> {
+    needed_faults_of_capsule(&capsule.failure, batch)
+        .map(|indexes| describe_faults(&batch.plan(capsule.seed), &indexes))
 }
 
 /// The verdict and the explanation for a capsule. `None` if its run differs from the recorded one.
-pub(crate) fn story_of(file: &Path, program: &str, systems: &[Listed]) -> Option<(Verdict, Story)> {
+pub(crate) fn explain_capsule(
+    file: &Path,
+    program: &str,
+    systems: &[SystemEntry],
+) -> Option<(Verdict, Explanation)> {
     let capsule = load_file(file, None)
-        .and_then(|loaded| capsule_of(loaded, true, program))
+        .and_then(|loaded| into_capsule(loaded, true, program))
         .map_err(print_error)
         .ok()?;
     let overrides = Overrides::default();
     let batch = capsule.batch(&overrides, program, systems).map_err(print_error).ok()?;
-    let again = run_again(&batch, &capsule.found, capsule.ladder.as_ref()).ok()?;
-    again.is_same().then_some((again.verdict, again.story))
+    let replayed = run_again(&batch, &capsule.failure, capsule.ladder.as_ref()).ok()?;
+    replayed.is_identical().then_some((replayed.verdict, replayed.story))
 }

@@ -1,9 +1,9 @@
 //! Fetches the nodes' log lines for a run that is displayed. Ordinary runs do not record them.
 
-use crate::output::say;
+use crate::output::eprint;
 use crate::program::has_logged;
 use whitewater_campaign::batch::Batch;
-use whitewater_campaign::film::run_with_log;
+use whitewater_campaign::recording::run_with_log;
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
 use whitewater_sim::trace::NodeLog;
@@ -11,17 +11,19 @@ use whitewater_sim::verdict::Verdict;
 use whitewater_systems::program;
 
 /// Repeats the run of `verdict` to record its log lines.
-pub(crate) fn log_of(batch: &Batch<'_>, verdict: &Verdict, stop_early: bool) -> NodeLog {
+pub(crate) fn collect_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early: bool) -> NodeLog {
     let plan = batch.plan(verdict.seed);
-    // Repeating the run of a hung program takes seconds, so it is skipped if there is nothing to find.
-    let may_hang = plan.system.name == program::NAME && verdict.found_of(Property::Panicked).is_some();
+    // Repeating the run of a hung program takes seconds, so skip it if the program has logged nothing.
+    let may_hang = plan.system.name == program::NAME && verdict.failure_of(Property::Panicked).is_some();
     if verdict.trace.is_empty() || may_hang && !has_logged() {
         return NodeLog::default();
     }
     match run_with_log(batch.new_runner().as_mut(), plan, &Settings { stop_early, ..Settings::default() }) {
-        Ok((again, log)) if again.trace == verdict.trace || log.lines().next().is_none() => log,
+        Ok((rerun, log)) if rerun.trace == verdict.trace || log.lines().next().is_none() => log,
         Ok(_) | Err(_) => {
-            say("warning: log lines are not shown, because two runs of this seed differ; see `run --twice`");
+            eprint(
+                "warning: log lines are not shown, because two runs of this seed differ; see `run --twice`",
+            );
             NodeLog::default()
         }
     }
@@ -30,6 +32,6 @@ pub(crate) fn log_of(batch: &Batch<'_>, verdict: &Verdict, stop_early: bool) -> 
 /// Tells the user where a program's output went, if there was any.
 pub(crate) fn note_hidden_lines() {
     if has_logged() {
-        say("note: the program wrote to standard error; `--trace short` shows each line at its step");
+        eprint("note: the program wrote to standard error; `--trace short` shows each line at its step");
     }
 }

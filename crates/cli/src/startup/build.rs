@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::say;
+use crate::output::eprint;
 use crate::project::Project;
 use std::io;
 use std::process::{Command, ExitStatus, Stdio};
@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 pub(super) fn build(project: &Project, quiet: bool, stop: &AtomicBool) -> Result<(), Error> {
     let Some(script) = &project.build else { return Ok(()) };
     if !quiet {
-        say(format_args!("Building: {script}"));
+        eprint(format_args!("Building: {script}"));
     }
     let ([shell, flag], script) = match cfg!(windows) {
         true => (["cmd", "/C"], checked_cmd_line(script)),

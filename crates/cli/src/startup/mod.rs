@@ -3,55 +3,56 @@
 mod build;
 
 use crate::args::choices::Topic;
-use crate::args::{Args, Command, Common};
+use crate::args::{Args, Command, GlobalArgs};
 use crate::error::Error;
-use crate::files::error::Trouble;
-use crate::files::one;
-use crate::input::overrides::own_system;
-use crate::input::systems::selected;
+use crate::files::error::FileError;
+use crate::files::find_one;
+use crate::input::overrides::custom_system;
+use crate::input::systems::select_system;
+use crate::output::eprint;
 use crate::output::invalidate::invalidate;
-use crate::output::say;
-use crate::project::discover::{discover, in_subfolder};
+use crate::project::discover::{discover, find_in_subfolder};
 use crate::project::{FILE_NAME, Project};
 use crate::startup::build::build;
-use crate::{Asked, program};
+use crate::{Invocation, program};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use whitewater_report::subject::quoted;
-use whitewater_scenario::plan::PROGRAM;
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::Scenario;
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// Reads the project file into the arguments, and runs its build if the command runs a system.
 ///
 /// # Errors
 ///
 /// Returns an error if the file is invalid or the build fails.
-pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), Error> {
-    let file = locate(asked);
-    let Args { command, common } = &mut asked.args;
-    if command.runs_a_system() {
-        asked.program += &common.timeouts.flags();
+pub(crate) fn open_project(invocation: &mut Invocation, stop: &AtomicBool) -> Result<(), Error> {
+    let file = locate_project(invocation);
+    let Args { command, common } = &mut invocation.args;
+    if command.needs_system() {
+        invocation.program += &common.timeouts.flags();
     }
-    if let (Ok(Some(file)), Some(reports), true) = (&file, command.report_dir(), asked.default_report_dir) {
-        *reports = file.with_file_name(&*reports);
-    }
-    let read = file
-        .map_err(|trouble| vec![*trouble])
-        .and_then(|file| file.as_deref().map(Project::read).transpose());
-    // If this command fails to start, an earlier pass must not remain.
-    if let Command::Fuzz(fuzz) = command {
-        invalidate(&fuzz.folder.report_dir, fuzz.runs.results.output.as_deref(), &asked.program);
-    } else if let Command::Test(test) = command {
-        invalidate(&test.folder.report_dir, test.results.output.as_deref(), &asked.program);
-    } else if let (Command::Merge(merge), Err(_)) = (&command, &read)
-        && !merge.shards.iter().any(|shard| overlap(shard, &merge.folder.report_dir))
+    if let (Ok(Some(file)), Some(report_dir), true) =
+        (&file, command.report_dir(), invocation.default_report_dir)
     {
-        invalidate(&merge.folder.report_dir, merge.results.output.as_deref(), &asked.program);
+        *report_dir = file.with_file_name(&*report_dir);
     }
-    let Some(project) = read.map_err(Error::diagnostics)? else { return Ok(()) };
-    if let Some(reason) = other_system(command, &project).filter(|_| common.program.is_none()) {
-        say(format_args!("note: not using {}: {reason}", project.file.display()));
+    let project =
+        file.map_err(|error| vec![*error]).and_then(|file| file.as_deref().map(Project::read).transpose());
+    // Invalidate the previous report first, so that a stale pass cannot survive a failed start.
+    if let Command::Fuzz(fuzz) = command {
+        invalidate(&fuzz.folder.report_dir, fuzz.runs.results.output.as_deref(), &invocation.program);
+    } else if let Command::Test(test) = command {
+        invalidate(&test.folder.report_dir, test.results.output.as_deref(), &invocation.program);
+    } else if let (Command::Merge(merge), Err(_)) = (&command, &project)
+        && !merge.shards.iter().any(|shard| paths_overlap(shard, &merge.folder.report_dir))
+    {
+        invalidate(&merge.folder.report_dir, merge.results.output.as_deref(), &invocation.program);
+    }
+    let Some(project) = project.map_err(Error::diagnostics)? else { return Ok(()) };
+    if let Some(reason) = other_system_reason(command, &project).filter(|_| common.program.is_none()) {
+        eprint(format_args!("note: not using {}: {reason}", project.file.display()));
         if let Command::Test(test) = command
             && !test.changes.bugs.is_empty()
         {
@@ -61,12 +62,12 @@ pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), E
     }
     if !common.quiet {
         let overridden = if common.program.is_some() { ", with the program from --program" } else { "" };
-        say(format_args!("Using {}{overridden}", project.file.display()));
+        eprint(format_args!("Using {}{overridden}", project.file.display()));
     }
-    if command.runs_a_system() && !common.project_flags.no_build {
+    if command.needs_system() && !common.project_flags.no_build {
         build(&project, common.quiet, stop)?;
     }
-    adopt(&mut asked.args, project);
+    apply_project(&mut invocation.args, project);
     Ok(())
 }
 
@@ -75,21 +76,25 @@ pub(crate) fn open_project(asked: &mut Asked, stop: &AtomicBool) -> Result<(), E
 /// # Errors
 ///
 /// Returns an error if it does not start, or the system rejects the project file.
-pub(crate) fn start_systems(asked: &mut Asked, systems: &[Listed]) -> Result<Vec<Listed>, Error> {
-    asked.args.common.timeouts.make_current();
-    let added = program::add(asked, systems);
-    let Args { command, common } = &mut asked.args;
-    let added = added.map_err(|message| match (&common.project, &common.program_folder) {
+pub(crate) fn start_systems(
+    invocation: &mut Invocation,
+    systems: &[SystemEntry],
+) -> Result<Vec<SystemEntry>, Error> {
+    invocation.args.common.timeouts.make_current();
+    let extended = program::start_external(invocation, systems);
+    let Args { command, common } = &mut invocation.args;
+    let extended = extended.map_err(|message| match (&common.project, &common.program_folder) {
         (Some(project), Some(_)) => Error::usage(format!(
             "{message}\n  = help: check `program` in {}; it runs in that folder",
             project.file.display()
         )),
         (_, _) => Error::usage(message),
     })?;
-    let systems = added.unwrap_or_else(|| systems.to_vec());
-    if let (Some(project), Some(changes)) = (&common.project, command.changes()) {
+    let systems = extended.unwrap_or_else(|| systems.to_vec());
+    if let (Some(project), Some(overrides)) = (&common.project, command.override_args()) {
         let errors =
-            [project.missing_scenarios(), project.rejected_options(selected(changes, &systems)?)].concat();
+            [project.missing_scenarios(), project.rejected_options(select_system(overrides, &systems)?)]
+                .concat();
         if !errors.is_empty() {
             return Err(Error::diagnostics(errors));
         }
@@ -97,82 +102,89 @@ pub(crate) fn start_systems(asked: &mut Asked, systems: &[Listed]) -> Result<Vec
     Ok(systems)
 }
 
-/// A project file in a subfolder, if the command falls back to the built-in Raft without the user's choice.
-pub(crate) fn unused_project(Args { command, common }: &mut Args, systems: &[Listed]) -> Option<PathBuf> {
+/// Finds an unused project file in a subfolder, if the command silently falls back to the built-in Raft.
+pub(crate) fn unused_project(
+    Args { command, common }: &mut Args,
+    systems: &[SystemEntry],
+) -> Option<PathBuf> {
     let gives_verdict = matches!(
         command,
         Command::Test(_) | Command::Fuzz(_) | Command::Run(_) | Command::Explore(_) | Command::Check(_)
     );
-    let changes = command.changes().filter(|_| gives_verdict)?;
+    let overrides = command.override_args().filter(|_| gives_verdict)?;
     let is_chosen = common.project.is_some()
         || common.project_flags.project.is_some()
         || common.project_flags.no_project
         || common.program.is_some()
-        || changes.system.is_some()
-        || !changes.bugs.is_empty()
-        || own_system(systems).is_some();
-    if is_chosen { None } else { in_subfolder() }
+        || overrides.system.is_some()
+        || !overrides.bugs.is_empty()
+        || custom_system(systems).is_some();
+    if is_chosen { None } else { find_in_subfolder() }
 }
 
 /// Warns that the system of [`unused_project`] is not the one under test.
-pub(crate) fn warn_of_unused_project(common: &Common) {
+pub(crate) fn warn_of_unused_project(common: &GlobalArgs) {
     let Some(file) = &common.unused_project else { return };
     let file = quoted(&file.to_string_lossy());
-    say(format_args!("warning: {file} is NOT USED, because it is in a subfolder; its system is not tested"));
-    say(format_args!("help: pass `--project {file}`, or `--no-project` to test the built-in Raft"));
+    eprint(format_args!(
+        "warning: {file} is NOT USED, because it is in a subfolder; its system is not tested"
+    ));
+    eprint(format_args!("help: pass `--project {file}`, or `--no-project` to test the built-in Raft"));
 }
 
 /// The path of the project file, if the command uses one. Printed commands repeat the flag that selected it.
-fn locate(asked: &mut Asked) -> Result<Option<PathBuf>, Box<Trouble>> {
-    let Args { command, common } = &mut asked.args;
+fn locate_project(invocation: &mut Invocation) -> Result<Option<PathBuf>, Box<FileError>> {
+    let Args { command, common } = &mut invocation.args;
     let lists_scenarios = matches!(command, Command::List(list) if list.topic == Some(Topic::Scenarios));
-    if !(command.runs_a_system() || lists_scenarios || matches!(command, Command::Merge(_))) {
+    if !(command.needs_system() || lists_scenarios || matches!(command, Command::Merge(_))) {
         return Ok(None);
     }
     if common.project_flags.no_project {
-        asked.program += " --no-project";
+        invocation.program += " --no-project";
         return Ok(None);
     }
     let Some(path) = &common.project_flags.project else { return discover() };
-    asked.program += &format!(" --project {}", quoted(&path.to_string_lossy()));
+    invocation.program += &format!(" --project {}", quoted(&path.to_string_lossy()));
     Ok(Some(if path.is_dir() { path.join(FILE_NAME) } else { path.clone() }))
 }
 
-/// Why the command is about another system than the project's, whose options and waivers then do not apply.
-fn other_system(command: &mut Command, project: &Project) -> Option<String> {
-    let own = project.system_name()?;
-    let changes = command.changes()?;
-    if let Some(system) = &changes.system {
-        return (system != own).then(|| format!("--system selects {system}"));
+/// Returns why the command tests a system other than the project's, if it does. The project's options
+/// and waivers then do not apply.
+fn other_system_reason(command: &mut Command, project: &Project) -> Option<String> {
+    let project_system = project.system_name()?;
+    let overrides = command.override_args()?;
+    if let Some(system) = &overrides.system {
+        return (system != project_system).then(|| format!("--system selects {system}"));
     }
-    if own == PROGRAM && !changes.bugs.is_empty() {
+    if project_system == EXTERNAL_SYSTEM && !overrides.bugs.is_empty() {
         return Some("--bug plants a bug in the built-in Raft".to_owned());
     }
-    let recorded = command.inputs().iter().map(|path| recorded_system(path).filter(|system| system != own));
+    let recorded =
+        command.inputs().iter().map(|path| recorded_system(path).filter(|system| system != project_system));
     let system = recorded.collect::<Option<Vec<String>>>()?.pop()?;
     Some(format!("the capsule was recorded with the system `{system}`"))
 }
 
 /// The system of the capsule at `path`, if it is one.
 fn recorded_system(path: &Path) -> Option<String> {
-    let scenario = Scenario::parse("", &one(path).ok()?.read().ok()?).ok()?;
-    scenario.found().map(|_| scenario.plan(0).system.name)
+    let scenario = Scenario::parse("", &find_one(path).ok()?.read().ok()?).ok()?;
+    scenario.recorded_failure().map(|_| scenario.plan(0).system.name)
 }
 
 /// Fills in the arguments that the project file supplies.
-fn adopt(Args { command, common }: &mut Args, mut project: Project) {
+fn apply_project(Args { command, common }: &mut Args, mut project: Project) {
     if common.program.is_some() {
         (project.program, project.system) = (None, None);
-    } else if project.program.is_some() && command.runs_a_system() {
+    } else if project.program.is_some() && command.needs_system() {
         common.program.clone_from(&project.program);
         common.program_folder = Some(project.folder.clone());
     }
     if matches!(command, Command::Test(test) if test.record_known_failures) {
         project.exemptions = project.exemptions.accepting_all();
     }
-    if let Some(changes) = command.changes() {
-        changes.exemptions.project = Some(project.exemptions.clone());
-        changes.project = Some(Box::new(project.clone()));
+    if let Some(overrides) = command.override_args() {
+        overrides.exemptions.project = Some(project.exemptions.clone());
+        overrides.project = Some(Box::new(project.clone()));
     }
     if let Command::List(list) = command
         && list.paths.is_empty()
@@ -184,7 +196,7 @@ fn adopt(Args { command, common }: &mut Args, mut project: Project) {
 }
 
 /// Returns true if one of the paths contains the other.
-fn overlap(a: &Path, b: &Path) -> bool {
+fn paths_overlap(a: &Path, b: &Path) -> bool {
     a.canonicalize()
         .ok()
         .zip(b.canonicalize().ok())

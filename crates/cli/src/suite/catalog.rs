@@ -4,51 +4,52 @@
 //! cheap campaigns get more than that needs, because they find the most on the small budget of a program.
 
 use crate::suite::probe::Probe;
-use whitewater_scenario::plan::PROGRAM;
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_systems::bugs::SYSTEM;
 
 /// A scenario of the suite.
 #[derive(Debug)]
-pub(crate) struct Entry {
+pub(crate) struct SuiteEntry {
     /// The built-in scenario that it is made from.
     source: &'static str,
     /// The mean number of steps in a run of the built-in Raft.
     cost: u64,
     /// Whether requests pile up in it. Without flow control, a leader then resends many entries.
     is_busy: bool,
-    /// Its share of the budget, relative to the other entries.
+    /// The scenario's share of the budget, relative to the other entries.
     pub(crate) share: u64,
-    /// Whether it is left out if its share does not pay for one run. The others always run at least once.
+    /// Whether it is omitted if its share is too small for one run. Other entries always run at least once.
     pub(crate) is_optional: bool,
-    needs: Needs,
+    requirement: Requirement,
     /// Whether its script depends on the action `timeout`.
     forces_timeout: bool,
 }
 
 /// What a system must declare for a scenario to be worth running.
 #[derive(Debug)]
-enum Needs {
+enum Requirement {
     Nothing,
     All(&'static [&'static str]),
     Any(&'static [&'static str]),
     Action(&'static str),
 }
 
-const MEMBERS: Needs = Needs::All(&["members"]);
-const ANY_EXTENSION: Needs = Needs::Any(&["pre_vote", "check_quorum", "read_index", "lease_reads"]);
+const MEMBERS: Requirement = Requirement::All(&["members"]);
+const ANY_EXTENSION: Requirement =
+    Requirement::Any(&["pre_vote", "check_quorum", "read_index", "lease_reads"]);
 
 /// A scenario that scripts one situation. More seeds add little.
-const fn scenario(source: &'static str, cost: u64) -> Entry {
+const fn scenario(source: &'static str, cost: u64) -> SuiteEntry {
     campaign(source, cost, 1)
 }
 
-const fn campaign(source: &'static str, cost: u64, share: u64) -> Entry {
-    let needs = Needs::Nothing;
-    Entry { source, cost, is_busy: false, share, is_optional: false, needs, forces_timeout: false }
+const fn campaign(source: &'static str, cost: u64, share: u64) -> SuiteEntry {
+    let requirement = Requirement::Nothing;
+    SuiteEntry { source, cost, is_busy: false, share, is_optional: false, requirement, forces_timeout: false }
 }
 
 /// All entries, in the order in which they start.
-pub(crate) const ENTRIES: &[Entry] = &[
+pub(crate) const ENTRIES: &[SuiteEntry] = &[
     scenario("reads", 1_000),
     scenario("election/first-leader", 1_200),
     scenario("election/split-vote", 950).forcing_timeout(),
@@ -62,12 +63,12 @@ pub(crate) const ENTRIES: &[Entry] = &[
     scenario("partition/split-brain", 6_800),
     scenario("power/storm", 5_500).busy().optional(),
     scenario("process/leader-pause", 5_200),
-    scenario("leadership/deaf-leader", 4_800).needing(Needs::All(&["check_quorum"])),
-    scenario("leadership/rolling-upgrade", 5_300).needing(Needs::Action("transfer")),
-    scenario("membership/dead-server-replaced", 3_200).needing(MEMBERS),
-    scenario("membership/from-one-to-five", 5_000).needing(MEMBERS),
-    scenario("membership/removed-server-returns", 2_900).forcing_timeout().needing(MEMBERS),
-    scenario("replication/snapshot-on-demand", 2_200).needing(Needs::Action("snapshot")),
+    scenario("leadership/deaf-leader", 4_800).requiring(Requirement::All(&["check_quorum"])),
+    scenario("leadership/rolling-upgrade", 5_300).requiring(Requirement::Action("transfer")),
+    scenario("membership/dead-server-replaced", 3_200).requiring(MEMBERS),
+    scenario("membership/from-one-to-five", 5_000).requiring(MEMBERS),
+    scenario("membership/removed-server-returns", 2_900).forcing_timeout().requiring(MEMBERS),
+    scenario("replication/snapshot-on-demand", 2_200).requiring(Requirement::Action("snapshot")),
     scenario("client/hot-key", 5_400).optional(),
     scenario("clock/drift", 6_800).optional(),
     scenario("disk/damaged-log", 2_500).optional(),
@@ -93,32 +94,34 @@ pub(crate) const ENTRIES: &[Entry] = &[
     scenario("replication/slow-follower", 16_000).optional(),
     campaign("campaign/small", 720, 50),
     campaign("campaign/default", 2_000, 45),
-    campaign("campaign/snapshots", 940, 30).needing(Needs::All(&["snapshot_every"])),
+    campaign("campaign/snapshots", 940, 30).requiring(Requirement::All(&["snapshot_every"])),
     campaign("campaign/disorder", 3_000, 65),
     campaign("campaign/sizes", 3_300, 18),
     campaign("campaign/one-node", 250, 3),
     campaign("campaign/aged", 1_100, 12),
-    campaign("campaign/membership", 3_900, 40).needing(MEMBERS),
+    campaign("campaign/membership", 3_900, 40).requiring(MEMBERS),
     campaign("campaign/liveness", 11_000, 25),
     campaign("campaign/mixed", 9_400, 115).busy(),
     campaign("campaign/late", 12_000, 180).busy(),
-    campaign("campaign/leases", 8_500, 25).busy().needing(Needs::All(&["lease_reads", "lease_drift"])),
-    campaign("campaign/production", 18_000, 180).busy().needing(ANY_EXTENSION),
+    campaign("campaign/leases", 8_500, 25)
+        .busy()
+        .requiring(Requirement::All(&["lease_reads", "lease_drift"])),
+    campaign("campaign/production", 18_000, 180).busy().requiring(ANY_EXTENSION),
     // Charged more than its steps, because its many actions and checks make each step slower.
     campaign("campaign/combined", 6_500, 160).busy(),
-    campaign("campaign/lost-node", 600, 20).needing(MEMBERS),
+    campaign("campaign/lost-node", 600, 20).requiring(MEMBERS),
     // Raft guarantees progress despite one-way links only with both options.
-    campaign("campaign/lost-links", 350, 10).needing(Needs::All(&["pre_vote", "check_quorum"])),
+    campaign("campaign/lost-links", 350, 10).requiring(Requirement::All(&["pre_vote", "check_quorum"])),
     campaign("campaign/long", 54_000, 8).optional(),
 ];
 
-impl Entry {
+impl SuiteEntry {
     const fn optional(self) -> Self {
         Self { is_optional: true, ..self }
     }
 
-    const fn needing(self, needs: Needs) -> Self {
-        Self { needs, ..self }
+    const fn requiring(self, requirement: Requirement) -> Self {
+        Self { requirement, ..self }
     }
 
     const fn forcing_timeout(self) -> Self {
@@ -129,11 +132,11 @@ impl Entry {
         Self { is_busy: true, ..self }
     }
 
-    /// The steps that one run is charged. The factors were measured with the Python example and noraft.
+    /// The cost of one run in steps. The factors were measured with the Python example and noraft.
     pub(crate) fn cost(&self, system: &str) -> u64 {
         match (self.is_busy, system) {
             (false, _) | (true, SYSTEM) => self.cost,
-            (true, PROGRAM) => 6 * self.cost,
+            (true, EXTERNAL_SYSTEM) => 6 * self.cost,
             (true, _) => 3 * self.cost,
         }
     }
@@ -149,31 +152,35 @@ impl Entry {
     }
 
     /// Returns true if the scenario's performance bounds apply. They were measured for the built-in Raft.
-    pub(crate) fn keeps_bounds(&self, system: &str) -> bool {
+    pub(crate) fn has_performance_bounds(&self, system: &str) -> bool {
         self.source == "campaign/liveness" && system == SYSTEM
     }
 
-    /// The text before fitting.
+    /// The text of the built-in scenario, before it is adapted to a system.
     pub(super) fn text(&self) -> &'static str {
         if self.source == "reads" {
             return include_str!("reads.json");
         }
-        whitewater_built_in::ALL.iter().find(|one| one.name == self.source).expect("it is built in").text
+        whitewater_built_in::ALL
+            .iter()
+            .find(|scenario| scenario.name == self.source)
+            .expect("it is built in")
+            .text
     }
 
-    /// What the scenario needs and the system lacks.
-    pub(crate) fn missing(&self, probe: &mut Probe) -> Option<String> {
+    /// Describes a feature that the scenario needs and the system lacks, if there is one.
+    pub(crate) fn missing_feature(&self, probe: &mut Probe) -> Option<String> {
         if self.forces_timeout && probe.refuses_timeout() {
             return Some("the action `timeout`".to_owned());
         }
-        match self.needs {
-            Needs::Nothing => None,
-            Needs::All(names) => {
+        match self.requirement {
+            Requirement::Nothing => None,
+            Requirement::All(names) => {
                 names.iter().find(|name| !probe.has_option(name)).map(|name| format!("the option `{name}`"))
             }
-            Needs::Any(names) => (!names.iter().any(|name| probe.has_option(name)))
+            Requirement::Any(names) => (!names.iter().any(|name| probe.has_option(name)))
                 .then(|| format!("one of the options `{}`", names.join("`, `"))),
-            Needs::Action(name) => (!probe.has_action(name)).then(|| format!("the action `{name}`")),
+            Requirement::Action(name) => (!probe.has_action(name)).then(|| format!("the action `{name}`")),
         }
     }
 }

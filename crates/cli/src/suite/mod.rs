@@ -1,19 +1,19 @@
-//! The scenarios of `whitewater test`: built-in scenarios, fitted to the system under test.
+//! The scenarios of `whitewater test`: built-in scenarios, adapted to the system under test.
 //!
 //! Every command loads them by name, such as `suite/small`, so a printed command reproduces the same run.
 
+mod adapt;
 mod catalog;
-mod fit;
 mod probe;
 
-pub(crate) use catalog::{ENTRIES, Entry};
-pub(crate) use fit::fitted_options;
+pub(crate) use adapt::adapted_options;
+pub(crate) use catalog::{ENTRIES, SuiteEntry};
 pub(crate) use probe::Probe;
 
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// The entry with a name such as `suite/small`.
-pub(crate) fn entry(name: &str) -> Option<&'static Entry> {
+pub(crate) fn entry(name: &str) -> Option<&'static SuiteEntry> {
     ENTRIES.iter().find(|entry| entry.path() == name)
 }
 
@@ -24,37 +24,37 @@ pub(crate) fn contains(name: &str) -> bool {
 
 /// The text of a scenario for this system, or why it cannot run there. `None` if the name is unknown.
 /// It has performance bounds only with `has_default_conditions`.
-pub(crate) fn fitted(
+pub(crate) fn adapted_text(
     name: &str,
-    system: &Listed,
+    system: &SystemEntry,
     has_default_conditions: bool,
 ) -> Option<Result<String, String>> {
-    entry(name).map(|entry| fit::fit(entry, &mut Probe::new(system), has_default_conditions))
+    entry(name).map(|entry| adapt::adapt(entry, &mut Probe::new(system), has_default_conditions))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_campaign::fit::misfits;
+    use whitewater_campaign::support::unsupported_parts;
     use whitewater_scenario::scenario::Scenario;
     use whitewater_sim::run::Settings;
     use whitewater_sim::verdict::Outcome;
     use whitewater_systems::SYSTEMS;
 
     #[test]
-    fn every_system_accepts_its_fitted_scenarios() {
+    fn every_system_accepts_its_adapted_scenarios() {
         for system in SYSTEMS {
-            for text in ENTRIES.iter().filter_map(|entry| fitted(&entry.path(), system, true)?.ok()) {
+            for text in ENTRIES.iter().filter_map(|entry| adapted_text(&entry.path(), system, true)?.ok()) {
                 let scenario = Scenario::parse("fitted", &text).unwrap();
-                assert_eq!(misfits(&scenario, system.runner), [], "{}: {text}", system.name);
+                assert_eq!(unsupported_parts(&scenario, system.runner), [], "{}: {text}", system.name);
             }
         }
     }
 
     #[test]
-    fn the_built_in_raft_passes_every_entry_at_roughly_its_cost() {
+    fn built_in_raft_passes_every_entry_near_its_estimated_cost() {
         for entry in ENTRIES {
-            let text = fitted(&entry.path(), &SYSTEMS[0], true).unwrap().unwrap();
+            let text = adapted_text(&entry.path(), &SYSTEMS[0], true).unwrap().unwrap();
             let scenario = Scenario::parse("fitted", &text).unwrap();
             let run = |seed| {
                 let verdict = (SYSTEMS[0].runner)().run(scenario.plan(seed), &Settings::default()).unwrap();

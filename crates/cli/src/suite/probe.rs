@@ -1,16 +1,16 @@
-//! Discovers what a system supports by asking whether it would refuse a plan.
+//! Discovers what a system supports by checking which plans it rejects.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use whitewater_scenario::plan::{MEMBERS, Plan};
+use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Runner;
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// Option values by name.
 pub(super) type Options = BTreeMap<String, u64>;
 
-/// Answers questions about one system.
+/// Queries the features that one system supports.
 pub(crate) struct Probe {
     pub(super) system: &'static str,
     runner: Box<dyn Runner>,
@@ -20,8 +20,8 @@ pub(crate) struct Probe {
 }
 
 impl Probe {
-    pub(crate) fn new(system: &Listed) -> Self {
-        let (runner, plan) = ((system.runner)(), plan(system.name, &[]));
+    pub(crate) fn new(system: &SystemEntry) -> Self {
+        let (runner, plan) = ((system.runner)(), probe_plan(system.name, &[]));
         let mut probe = Self { system: system.name, runner, plan, ignores_options: false };
         probe.ignores_options = probe.has_option("no_such_option");
         probe
@@ -35,7 +35,7 @@ impl Probe {
 
     /// Returns true if an option can be enabled, alone or with those that it usually depends on.
     pub(crate) fn has_option(&mut self, name: &str) -> bool {
-        let contexts: [&[(&str, u64)]; 3] = [&[], &[("check_quorum", 1)], &[(MEMBERS, 3)]];
+        let contexts: [&[(&str, u64)]; 3] = [&[], &[("check_quorum", 1)], &[(MEMBERS_OPTION, 3)]];
         contexts.into_iter().any(|context| {
             [1, 3, 10].into_iter().any(|value| {
                 let options = context.iter().copied().chain([(name, value)]);
@@ -46,17 +46,17 @@ impl Probe {
 
     /// Returns true if the action `timeout` alone makes the system refuse a scenario.
     pub(crate) fn refuses_timeout(&mut self) -> bool {
-        !self.has_action("timeout") && self.runner.refusal(&plan(self.system, &[])).is_none()
+        !self.has_action("timeout") && self.runner.refusal(&probe_plan(self.system, &[])).is_none()
     }
 
     /// Returns true if the system supports the action `transfer`, `snapshot` or `timeout`.
     pub(crate) fn has_action(&mut self, name: &str) -> bool {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
-        self.runner.refusal(&plan(self.system, &[action])).is_none()
+        self.runner.refusal(&probe_plan(self.system, &[action])).is_none()
     }
 }
 
-fn plan(system: &str, timeline: &[Value]) -> Plan {
+fn probe_plan(system: &str, timeline: &[Value]) -> Plan {
     let file = json!({
         "version": 1, "name": "probe", "about": "A probe.", "nodes": 7, "run_for": "1s", "timeline": timeline,
     });

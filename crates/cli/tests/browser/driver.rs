@@ -1,6 +1,6 @@
-//! A browser that does as it is told: Chromium behind chromedriver, which speaks WebDriver, JSON over HTTP.
+//! A minimal WebDriver (JSON over HTTP) client that controls Chromium through chromedriver.
 //!
-//! As little of both protocols as these tests need. `CHROMEDRIVER` names another program than `chromedriver`.
+//! Set `CHROMEDRIVER` to use a program other than `chromedriver`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,28 +11,28 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// How long a page may take until it says that it is ready, on a machine that is busy with other tests.
-const PATIENCE: Duration = Duration::from_secs(90);
+/// How long to wait for a page to become ready. Generous, because other tests load the machine.
+const READY_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// A browser with one window. It goes away with this.
+/// A browser with one window, closed on drop.
 pub(crate) struct Browser {
     driver: Child,
-    /// What it says. Without a reader it would end.
-    _output: BufReader<ChildStdout>,
+    /// The driver's stdout. Kept open because the driver exits if the pipe is closed.
+    _stdout: BufReader<ChildStdout>,
     port: u16,
     session: String,
 }
 
 impl Browser {
-    /// Starts one with a window of this size, in light or dark colours.
+    /// Starts a browser with the given window size, in light or dark mode.
     pub(crate) fn open(width: u32, height: u32, dark: bool) -> Self {
         let program = std::env::var("CHROMEDRIVER").unwrap_or_else(|_| "chromedriver".to_owned());
         let driver =
             Command::new(&program).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
         let mut driver = driver.unwrap_or_else(|error| panic!("{program} does not start: {error}"));
         let mut output = BufReader::new(driver.stdout.take().expect("its output is piped"));
-        let port = port(&mut output);
-        let mut browser = Self { driver, _output: output, port, session: String::new() };
+        let port = read_port(&mut output);
+        let mut browser = Self { driver, _stdout: output, port, session: String::new() };
         let scheme = format!("--blink-settings=preferredColorScheme={}", u8::from(!dark));
         let window = format!("--window-size={width},{height}");
         let args = [
@@ -45,78 +45,79 @@ impl Browser {
             &scheme,
         ];
         let options = json!({ "browserName": "chrome", "goog:chromeOptions": { "args": args } });
-        let answer = browser.call("POST", "/session", &json!({ "capabilities": { "alwaysMatch": options } }));
-        browser.session = answer["sessionId"].as_str().expect("a session has an id").to_owned();
+        let response =
+            browser.call("POST", "/session", &json!({ "capabilities": { "alwaysMatch": options } }));
+        browser.session = response["sessionId"].as_str().expect("a session has an id").to_owned();
         browser
     }
 
-    /// Opens a file, and waits until it is drawn. How long that took.
+    /// Opens a file, waits until it is drawn, and returns the elapsed time.
     pub(crate) fn visit(&self, file: &Path) -> Duration {
         self.visit_url(&format!("file://{}", file.display()))
     }
 
     /// Like [`Browser::visit`], for any address.
     pub(crate) fn visit_url(&self, url: &str) -> Duration {
-        self.go(&json!({ "url": "about:blank" }));
-        let began = Instant::now();
-        self.go(&json!({ "url": url }));
+        self.navigate(&json!({ "url": "about:blank" }));
+        let start = Instant::now();
+        self.navigate(&json!({ "url": url }));
         self.wait_until_ready();
-        began.elapsed()
+        start.elapsed()
     }
 
-    /// Waits until the page has finished loading, or what it was last asked to do.
+    /// Waits until the page has finished loading or has completed the last action.
     pub(crate) fn wait_until_ready(&self) {
-        let began = Instant::now();
-        while self.ask("return document.documentElement.dataset.ready || ''") != "yes" {
-            let has_failed = self.ask("return document.documentElement.dataset.ready === 'no'") == true;
-            let trouble = self.ask("return document.getElementById('trouble')?.textContent");
-            assert!(!has_failed && began.elapsed() < PATIENCE, "the page is not ready: {trouble}");
+        let start = Instant::now();
+        while self.eval("return document.documentElement.dataset.ready || ''") != "yes" {
+            let has_failed = self.eval("return document.documentElement.dataset.ready === 'no'") == true;
+            let error = self.eval("return document.getElementById('trouble')?.textContent");
+            assert!(!has_failed && start.elapsed() < READY_TIMEOUT, "the page is not ready: {error}");
         }
-        self.settle();
+        self.wait_for_paint();
     }
 
-    /// What a script comes to.
-    pub(crate) fn ask(&self, script: &str) -> Value {
-        self.call("POST", &self.path("execute/sync"), &json!({ "script": script, "args": [] }))
+    /// Evaluates a script and returns its result.
+    pub(crate) fn eval(&self, script: &str) -> Value {
+        self.call("POST", &self.session_path("execute/sync"), &json!({ "script": script, "args": [] }))
     }
 
-    /// What a script comes to, as text.
-    pub(crate) fn text(&self, script: &str) -> String {
-        let value = self.ask(script);
+    /// Evaluates a script and returns its result as a string.
+    pub(crate) fn eval_text(&self, script: &str) -> String {
+        let value = self.eval(script);
         value.as_str().map_or_else(|| value.to_string(), str::to_owned)
     }
 
-    /// Waits until what was asked for is drawn.
-    pub(crate) fn settle(&self) {
-        self.later(
+    /// Waits two animation frames, so that pending changes are drawn.
+    pub(crate) fn wait_for_paint(&self) {
+        self.eval_async(
             "const done = arguments[0]; requestAnimationFrame(() => requestAnimationFrame(() => done()))",
         );
     }
 
-    /// Waits until a script calls its last argument.
-    pub(crate) fn later(&self, script: &str) {
-        self.call("POST", &self.path("execute/async"), &json!({ "script": script, "args": [] }));
+    /// Runs an asynchronous script and waits until it calls its completion callback.
+    pub(crate) fn eval_async(&self, script: &str) {
+        self.call("POST", &self.session_path("execute/async"), &json!({ "script": script, "args": [] }));
     }
 
-    /// Presses a key and lets it go.
+    /// Presses and releases a key.
     pub(crate) fn press(&self, key: &str) {
         let actions = json!([{ "type": "keyDown", "value": key }, { "type": "keyUp", "value": key }]);
         let keys = json!({ "actions": [{ "type": "key", "id": "keys", "actions": actions }] });
-        self.call("POST", &self.path("actions"), &keys);
-        self.settle();
+        self.call("POST", &self.session_path("actions"), &keys);
+        self.wait_for_paint();
     }
 
-    /// Clicks on the middle of what a selector finds first.
+    /// Clicks the centre of the first element that matches `selector`.
     pub(crate) fn click(&self, selector: &str) {
-        let found = json!({ "using": "css selector", "value": selector });
-        let element = self.call("POST", &self.path("element"), &found);
+        let locator = json!({ "using": "css selector", "value": selector });
+        let element = self.call("POST", &self.session_path("element"), &locator);
         let id = element.as_object().and_then(|element| element.values().next()?.as_str().map(str::to_owned));
         let id = id.expect("an element has an id");
-        self.call("POST", &self.path(&format!("element/{id}/click")), &json!({}));
-        self.settle();
+        self.call("POST", &self.session_path(&format!("element/{id}/click")), &json!({}));
+        self.wait_for_paint();
     }
 
-    /// Clicks on a point of the window.
+    /// Clicks at the given window coordinates.
     pub(crate) fn click_at(&self, x: f64, y: f64) {
         let actions = json!([
             { "type": "pointerMove", "x": x.round(), "y": y.round() },
@@ -124,22 +125,22 @@ impl Browser {
             { "type": "pointerUp", "button": 0 },
         ]);
         let pointer = json!({ "actions": [{ "type": "pointer", "id": "mouse", "actions": actions }] });
-        self.call("POST", &self.path("actions"), &pointer);
-        self.settle();
+        self.call("POST", &self.session_path("actions"), &pointer);
+        self.wait_for_paint();
     }
 
-    /// Takes a picture of the window.
-    pub(crate) fn picture(&self, file: &Path) {
-        let answer = self.call("GET", &self.path("screenshot"), &Value::Null);
-        let bytes = STANDARD.decode(answer.as_str().unwrap()).unwrap();
+    /// Saves a screenshot of the window to `file`.
+    pub(crate) fn screenshot(&self, file: &Path) {
+        let response = self.call("GET", &self.session_path("screenshot"), &Value::Null);
+        let bytes = STANDARD.decode(response.as_str().unwrap()).unwrap();
         std::fs::write(file, bytes).unwrap();
     }
 
-    fn go(&self, to: &Value) {
-        self.call("POST", &self.path("url"), to);
+    fn navigate(&self, body: &Value) {
+        self.call("POST", &self.session_path("url"), body);
     }
 
-    fn path(&self, command: &str) -> String {
+    fn session_path(&self, command: &str) -> String {
         format!("/session/{}/{command}", self.session)
     }
 
@@ -147,11 +148,11 @@ impl Browser {
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
         let length = body.len();
-        let head = format!(
+        let headers = format!(
             "{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: {length}"
         );
-        write!(stream, "{head}\r\nContent-Type: application/json\r\n\r\n{body}").unwrap();
-        let document = body_of(BufReader::new(stream));
+        write!(stream, "{headers}\r\nContent-Type: application/json\r\n\r\n{body}").unwrap();
+        let document = read_body(BufReader::new(stream));
         let document: Value = serde_json::from_slice(&document).unwrap();
         assert!(document["value"]["error"].is_null(), "{method} {path} {body}: {}", document["value"]);
         document["value"].clone()
@@ -168,12 +169,12 @@ impl Drop for Browser {
     }
 }
 
-/// What follows the head of an answer.
-fn body_of(mut answer: impl BufRead) -> Vec<u8> {
+/// Reads an HTTP response and returns its body.
+fn read_body(mut response: impl BufRead) -> Vec<u8> {
     let mut length = 0;
     loop {
         let mut line = String::new();
-        answer.read_line(&mut line).unwrap();
+        response.read_line(&mut line).unwrap();
         match line.to_ascii_lowercase().trim().split_once(':') {
             Some(("content-length", value)) => length = value.trim().parse().unwrap(),
             None if line.trim().is_empty() => break,
@@ -181,15 +182,15 @@ fn body_of(mut answer: impl BufRead) -> Vec<u8> {
         }
     }
     let mut body = vec![0; length];
-    answer.read_exact(&mut body).unwrap();
+    response.read_exact(&mut body).unwrap();
     body
 }
 
-/// The port that a driver says it listens on.
-fn port(output: &mut impl BufRead) -> u16 {
-    let said = output.lines().map_while(Result::ok).find_map(|line| {
+/// Reads the listening port from the driver's startup output.
+fn read_port(output: &mut impl BufRead) -> u16 {
+    let port = output.lines().map_while(Result::ok).find_map(|line| {
         let (_, port) = line.split_once("started successfully on port ")?;
         port.trim_end_matches('.').parse().ok()
     });
-    said.expect("a driver says on which port it listens")
+    port.expect("a driver says on which port it listens")
 }

@@ -1,26 +1,29 @@
-//! The page of a run fits one screen, and shows the features beyond the basic algorithm.
+//! The page of a run fits on one screen, and draws Raft extensions such as pre-vote and snapshots.
 
 use crate::driver::Browser;
-use crate::run::{field, figure_8, found_and_shrunk};
-use crate::{page, picture};
+use crate::run::{field, figure_8_page, shrunk_figure_8_page};
+use crate::{save_screenshot, write_page};
 use serde_json::json;
 use std::path::PathBuf;
 
-fn stale_read() -> PathBuf {
-    page("stale-read.html", &["campaign/small", "--seed", "36", "--bug", "reads-locally"])
+fn stale_read_page() -> PathBuf {
+    write_page("stale-read.html", &["campaign/small", "--seed", "36", "--bug", "reads-locally"])
 }
 
-fn membership() -> PathBuf {
-    page("membership.html", &["campaign/membership", "--seed", "1", "--bug", "changes-twice-at-once"])
+fn membership_page() -> PathBuf {
+    write_page("membership.html", &["campaign/membership", "--seed", "1", "--bug", "changes-twice-at-once"])
 }
 
-fn nine_nodes() -> PathBuf {
-    page("nine-nodes.html", &["campaign/small", "--seed", "3", "--set", "nodes=9", "--bug", "votes-twice"])
+fn nine_node_page() -> PathBuf {
+    write_page(
+        "nine-nodes.html",
+        &["campaign/small", "--seed", "3", "--set", "nodes=9", "--bug", "votes-twice"],
+    )
 }
 
-/// Paints again, and lists what overlaps: the markers, and all text that reaches the canvas. Also lists the lines of
-/// the explanation that have no marker.
-const CROWDED: &str = "
+/// A script that repaints and lists overlaps among the markers and the text on the canvas. It also
+/// lists the lines of the explanation that have no marker.
+const FIND_OVERLAPS: &str = "
     const stage = document.getElementById('stage').getBoundingClientRect(), { g } = page.diagram, boxes = [];
     g.fillText = (text, x, y) => boxes.push({ text, left: x, right: x + g.measureText(text).width, top: y - 5, bottom: y + 5 });
     page.paint();
@@ -36,8 +39,8 @@ const CROWDED: &str = "
     return [boxes.flatMap((a, i) => boxes.slice(0, i).filter((b) => over(a, b)).map((b) => `${a.text} / ${b.text}`)),
       numbers.filter((number) => !markers.some((marker) => marker.textContent === number)), boxes.length > markers.length];";
 
-/// The parts that can be seen only after scrolling.
-const HIDDEN: &str = "
+/// A script that lists the key elements that are visible only after scrolling.
+const FIND_OFFSCREEN: &str = "
     const parts = ['#finding strong', '#stage', '#story .broken', '#nodes tr:last-child', '#logs tr:last-child', '#step-title'];
     if (page.run.head.contested_index) parts.push('#logs .contested');
     return parts.filter((selector) => {
@@ -47,45 +50,45 @@ const HIDDEN: &str = "
     });";
 
 #[test]
-fn the_cause_is_on_the_first_screen_and_no_text_overlaps() {
+fn failure_cause_is_visible_without_scrolling_and_no_text_overlaps() {
     let pages = [
-        figure_8("figure-8.html"),
-        found_and_shrunk("figure-8-shrunk"),
-        stale_read(),
-        membership(),
-        nine_nodes(),
+        figure_8_page("figure-8.html"),
+        shrunk_figure_8_page("figure-8-shrunk"),
+        stale_read_page(),
+        membership_page(),
+        nine_node_page(),
     ];
     for (width, height) in [(1366, 768), (1600, 1250), (420, 900)] {
         let browser = Browser::open(width, height, false);
         for page in &pages {
             browser.visit(page);
             let name = format!("{}-{width}.png", page.file_stem().unwrap().display());
-            picture(&browser, &name);
-            assert_eq!(browser.ask(CROWDED), json!([[], [], true]), "{name}");
+            save_screenshot(&browser, &name);
+            assert_eq!(browser.eval(FIND_OVERLAPS), json!([[], [], true]), "{name}");
             assert_eq!(
-                browser.ask("return document.documentElement.scrollWidth > innerWidth"),
+                browser.eval("return document.documentElement.scrollWidth > innerWidth"),
                 false,
                 "{name}"
             );
             if width > 1000 {
-                assert_eq!(browser.ask(HIDDEN), json!([]), "{name}");
+                assert_eq!(browser.eval(FIND_OFFSCREEN), json!([]), "{name}");
             }
         }
     }
 }
 
-fn texts(browser: &Browser) -> String {
-    browser.text("return page.diagram.spacing.texts.map(({ text }) => text).join('\\n')")
+fn diagram_text(browser: &Browser) -> String {
+    browser.eval_text("return page.diagram.spacing.texts.map(({ text }) => text).join('\\n')")
 }
 
 #[test]
-fn a_stale_read_is_marked_with_the_write_that_ended_before_it_began() {
+fn stale_read_and_preceding_write_are_highlighted() {
     let browser = Browser::open(1366, 768, false);
-    browser.visit(&stale_read());
-    let marked = "const [write, read, ...more] = page.run.clients.drawn.filter(({ operation }) => operation.isContested);
+    browser.visit(&stale_read_page());
+    let script = "const [write, read, ...more] = page.run.clients.drawn.filter(({ operation }) => operation.isContested);
         return [write.right < read.left, page.run.clients.describe(read.operation).includes(' get k'), more.length]";
-    assert_eq!(browser.ask(marked), json!([true, true, 0]));
-    assert_eq!(texts(&browser).matches('✗').count(), 2, "{}", texts(&browser));
+    assert_eq!(browser.eval(script), json!([true, true, 0]));
+    assert_eq!(diagram_text(&browser).matches('✗').count(), 2, "{}", diagram_text(&browser));
 }
 
 #[test]
@@ -100,15 +103,15 @@ fn configurations_groups_pre_votes_transfers_and_snapshots_are_drawn() {
             { "at": "600ms", "do": { "partition": { "groups": [["n1", "n4"], ["n2", "n3"]] } } }] }"#;
     std::fs::write(&file, scenario).unwrap();
     let browser = Browser::open(1600, 1000, false);
-    browser.visit(&page("features.html", &[&file]));
+    browser.visit(&write_page("features.html", &[&file]));
     browser.press("l");
     browser.click("#last");
-    picture(&browser, "features.png");
-    let drawn = texts(&browser);
+    save_screenshot(&browser, "features.png");
+    let labels = diagram_text(&browser);
     for expected in
         ["PreVote", "learners {n4}", "transfer to n", "TimeoutNow", "▣", "group 2", "learner", "non-member"]
     {
-        assert!(drawn.contains(expected), "no {expected} in:\n{drawn}");
+        assert!(labels.contains(expected), "no {expected} in:\n{labels}");
     }
     assert_eq!([field(&browser, "n4", "role"), field(&browser, "n5", "role")], ["learner", "non-member"]);
     assert_eq!(field(&browser, "n1", "configuration"), "voters {n1, n2, n3}, learners {n4}");
@@ -117,34 +120,34 @@ fn configurations_groups_pre_votes_transfers_and_snapshots_are_drawn() {
 #[test]
 fn the_diagram_returns_after_a_resize_to_zero() {
     let browser = Browser::open(1366, 768, false);
-    browser.visit(&figure_8("resized.html"));
+    browser.visit(&figure_8_page("resized.html"));
     let pixels = "return document.getElementById('lanes').toDataURL()";
-    let before = browser.text(pixels);
+    let before = browser.eval_text(pixels);
     for style in ["display: none", "width: 0; overflow: hidden"] {
         for style in [style, ""] {
-            browser.ask(&format!("document.getElementById('screen').style = {style:?}"));
-            browser.settle();
+            browser.eval(&format!("document.getElementById('screen').style = {style:?}"));
+            browser.wait_for_paint();
         }
-        assert!(before.len() > 20_000 && browser.text(pixels) == before, "after {style}");
+        assert!(before.len() > 20_000 && browser.eval_text(pixels) == before, "after {style}");
     }
 }
 
 #[test]
-fn the_heading_says_what_was_expected_or_not_checked() {
+fn heading_reports_expected_violations_and_skipped_checks() {
     let browser = Browser::open(1366, 768, false);
-    let heading = || browser.text("return document.getElementById('finding').innerText");
-    browser.visit(&page("wiped.html", &["disk/wiped-voter"]));
+    let heading = || browser.eval_text("return document.getElementById('finding').innerText");
+    browser.visit(&write_page("wiped.html", &["disk/wiped-voter"]));
     assert!(heading().starts_with("✓ as the scenario expects: "), "{}", heading());
-    let wipe = "const { moment } = page.run.head.story.find(({ text }) => text.includes('wiped'));
+    let wipe_time_ms = "const { moment } = page.run.head.story.find(({ text }) => text.includes('wiped'));
         return page.run.c.moment_time[moment] / 1e6";
-    assert_eq!(browser.ask(wipe), 150);
+    assert_eq!(browser.eval(wipe_time_ms), 150);
 
     let file = format!("{}/unchecked.json", env!("CARGO_TARGET_TMPDIR"));
     let scenario = r#"{ "version": 1, "name": "unchecked", "about": "No quorum.", "nodes": 3, "run_for": "1s",
         "timeline": [{ "at": "0ms", "do": { "crash": { "node": ["n1", "n2"] } }, "standing": true }],
         "expect": [{ "sometimes": "term > 500" }] }"#;
     std::fs::write(&file, scenario).unwrap();
-    browser.visit(&page("unchecked.html", &[&file]));
+    browser.visit(&write_page("unchecked.html", &[&file]));
     assert!(
         heading().contains("liveness check skipped") && heading().contains("`sometimes term > 500`"),
         "{}",

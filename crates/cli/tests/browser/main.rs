@@ -1,14 +1,14 @@
-//! The pages in a real browser: they open, are clicked on and stepped through, and show what they should.
+//! End-to-end tests of the HTML pages in a real browser.
 //!
-//! With `WHITEWATER_PICTURES` set to a folder, pictures of what was seen are left there.
+//! Set `WHITEWATER_PICTURES` to a folder to save screenshots there.
 
 #![expect(clippy::unwrap_used, reason = "whatever goes wrong here fails a test")]
 
 mod campaign;
 mod driver;
-mod hostile;
+mod escaping;
 mod layout;
-mod long;
+mod long_run;
 mod playground;
 mod run;
 mod server;
@@ -19,8 +19,8 @@ use std::path::{Path, PathBuf};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-/// Writes the page that these arguments ask for.
-fn page(name: &str, args: &[&str]) -> PathBuf {
+/// Runs `whitewater report` with `args`, and returns the path of the generated page.
+fn write_page(name: &str, args: &[&str]) -> PathBuf {
     let file = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
     let output = command.current_dir(ROOT).arg("report").args(args).arg("-o").arg(&file).output().unwrap();
@@ -28,9 +28,9 @@ fn page(name: &str, args: &[&str]) -> PathBuf {
     file
 }
 
-/// Leaves a picture, if anybody wants to have one.
-fn picture(browser: &Browser, name: &str) {
+/// Saves a screenshot if `WHITEWATER_PICTURES` is set.
+fn save_screenshot(browser: &Browser, name: &str) {
     if let Some(folder) = std::env::var_os("WHITEWATER_PICTURES") {
-        browser.picture(&Path::new(&folder).join(name));
+        browser.screenshot(&Path::new(&folder).join(name));
     }
 }

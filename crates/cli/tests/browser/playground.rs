@@ -1,7 +1,7 @@
-//! The playground, as a visitor uses it. `make test-playground` builds it and runs these tests.
+//! End-to-end tests of the playground. `make test-playground` builds it and runs them.
 
 use crate::driver::Browser;
-use crate::{picture, server};
+use crate::{save_screenshot, server};
 use assert_cmd::Command;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -25,7 +25,7 @@ impl Playground {
 
     fn set(&self, id: &str, value: &str) {
         let script = "field.dispatchEvent(new Event('input')); field.dispatchEvent(new Event('change'))";
-        self.browser.ask(&format!(
+        self.browser.eval(&format!(
             "const field = document.getElementById({id:?}); field.value = {}; {script}",
             json!(value)
         ));
@@ -33,12 +33,12 @@ impl Playground {
     }
 
     fn get(&self, id: &str) -> String {
-        self.browser.text(&format!("const part = document.getElementById({id:?}); return part.hidden ? '' : part.value ?? part.textContent"))
+        self.browser.eval_text(&format!("const part = document.getElementById({id:?}); return part.hidden ? '' : part.value ?? part.textContent"))
     }
 
-    /// Evaluates an expression in the frame with the run.
-    fn viewer(&self, expression: &str) -> Value {
-        self.browser.ask(&format!("const {{ page, document: inner }} = document.querySelector('iframe').contentWindow; return {expression}"))
+    /// Evaluates an expression in the iframe that displays the run.
+    fn eval_in_viewer(&self, expression: &str) -> Value {
+        self.browser.eval(&format!("const {{ page, document: inner }} = document.querySelector('iframe').contentWindow; return {expression}"))
     }
 
     fn drop_file(&self, text: &str) {
@@ -46,26 +46,26 @@ impl Playground {
             "const dataTransfer = new DataTransfer(); dataTransfer.items.add(new File([{}], 'dropped.json'));",
             json!(text)
         );
-        self.browser.ask(&(script + "document.querySelector('iframe').contentDocument.dispatchEvent(new DragEvent('drop', { dataTransfer }))"));
+        self.browser.eval(&(script + "document.querySelector('iframe').contentDocument.dispatchEvent(new DragEvent('drop', { dataTransfer }))"));
         self.browser.wait_until_ready();
     }
 
     /// Presses "download", and returns the text that the browser is given to save.
     fn download(&self) -> String {
-        self.browser.ask(
+        self.browser.eval(
             "const create = URL.createObjectURL;
              URL.createObjectURL = (blob) => { blob.text().then((text) => { window.saved = text; }); URL.createObjectURL = create; return create(blob); };
              window.saved = null; HTMLAnchorElement.prototype.click = () => {};",
         );
         self.click("#download");
-        self.browser.later(
+        self.browser.eval_async(
             "const done = arguments[0], poll = () => window.saved ? done() : setTimeout(poll, 10); poll()",
         );
-        self.browser.text("return window.saved")
+        self.browser.eval_text("return window.saved")
     }
 
-    /// Runs the download with the command, and compares the digests.
-    fn assert_download_repeats(&self, exit: i32) {
+    /// Runs the downloaded file with the CLI, and asserts the same digest and the given exit code.
+    fn assert_download_reproduces(&self, exit_code: i32) {
         let folder = tempfile::tempdir().unwrap();
         let (text, status) = (self.download(), self.get("status"));
         let arguments: Vec<_> = status.split_once(": whitewater ").unwrap().1.split(' ').collect();
@@ -74,37 +74,37 @@ impl Playground {
         let output = command.current_dir(folder.path()).args(arguments).output().unwrap();
         let (printed, digest) = (String::from_utf8_lossy(&output.stdout), self.get("digest"));
         assert!(digest.len() == 18 && printed.contains(&format!("digest {digest}")), "{digest}: {output:?}");
-        assert_eq!(output.status.code(), Some(exit), "{printed}");
+        assert_eq!(output.status.code(), Some(exit_code), "{printed}");
     }
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn one_click_leads_to_an_explained_bug_that_the_command_repeats() {
-    let site = Playground::open(&server::playground());
-    picture(&site.browser, "playground.png");
+fn fuzz_button_finds_and_explains_a_bug_that_the_cli_reproduces() {
+    let site = Playground::open(&server::playground_dir());
+    save_screenshot(&site.browser, "playground.png");
     site.click("#fuzz");
-    picture(&site.browser, "playground-failure.png");
+    save_screenshot(&site.browser, "playground-failure.png");
     assert!(site.get("status").contains("shrunk from"), "{}", site.get("status"));
-    let blamed = site.viewer("inner.querySelector('#story .broken').textContent");
-    assert!(blamed.as_str().unwrap().contains("before persisting it"), "{blamed}");
-    site.assert_download_repeats(1);
+    let blamed_step = site.eval_in_viewer("inner.querySelector('#story .broken').textContent");
+    assert!(blamed_step.as_str().unwrap().contains("before persisting it"), "{blamed_step}");
+    site.assert_download_reproduces(1);
 
     let (capsule, digest) = (site.download(), site.get("digest"));
     site.set("bug", "");
     site.set("scenario", "campaign/combined");
     site.set("seed", "18446744073709551615");
-    site.assert_download_repeats(0);
+    site.assert_download_reproduces(0);
     site.drop_file(&capsule);
     assert_eq!([site.get("digest"), site.get("trouble")], [digest, String::new()]);
-    let outside = "return performance.getEntriesByType('resource').filter(({ name }) => !name.includes(location.host)).length";
-    assert_eq!(site.browser.ask(outside), 0);
+    let count_external_requests = "return performance.getEntriesByType('resource').filter(({ name }) => !name.includes(location.host)).length";
+    assert_eq!(site.browser.eval(count_external_requests), 0);
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn a_changed_run_can_be_undone_downloaded_and_shared_with_its_step() {
-    let site = Playground::open(&server::playground());
+fn edited_run_supports_undo_download_and_share_links() {
+    let site = Playground::open(&server::playground_dir());
     let mut digests = vec![site.get("digest")];
     for (action, node) in [("cut", "n1"), ("write", "n4"), ("crash", "n4"), ("isolate", "n2")] {
         site.set("node", node);
@@ -115,18 +115,18 @@ fn a_changed_run_can_be_undone_downloaded_and_shared_with_its_step() {
     site.click("#undo");
     assert_eq!(site.get("digest"), digests[3]);
     let role = "inner.querySelector('#nodes [data-node=n4] [data-field=role]').textContent";
-    assert_eq!(site.viewer(role), "down");
-    // The action and the crash that it causes are two stops.
-    (0..2).for_each(|_| _ = site.viewer("inner.getElementById('back').click()"));
-    assert_eq!(site.viewer(role), "leader");
-    site.assert_download_repeats(0);
+    assert_eq!(site.eval_in_viewer(role), "down");
+    // The action and the crash that it causes are separate stops, so step back twice.
+    (0..2).for_each(|_| _ = site.eval_in_viewer("inner.getElementById('back').click()"));
+    assert_eq!(site.eval_in_viewer(role), "leader");
+    site.assert_download_reproduces(0);
 
-    site.viewer("page.choose(200)");
+    site.eval_in_viewer("page.choose(200)");
     site.click("#share");
-    let link = site.browser.text("return location.href");
+    let link = site.browser.eval_text("return location.href");
     site.browser.visit_url(&link);
     assert_eq!(site.get("digest"), digests[3]);
-    assert_eq!(site.viewer("page.run.c.moment_step[page.moment]"), 200);
+    assert_eq!(site.eval_in_viewer("page.run.c.moment_step[page.moment]"), 200);
     site.browser.visit_url(&link[..link.len() - 9]);
     assert!(site.get("trouble").contains("link is damaged"), "{}", site.get("trouble"));
     assert_eq!(site.get("digest"), digests[0]);
@@ -134,8 +134,8 @@ fn a_changed_run_can_be_undone_downloaded_and_shared_with_its_step() {
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn errors_keep_the_scenario_and_text_stays_text() {
-    let site = Playground::open(&server::playground());
+fn invalid_input_keeps_the_scenario_and_markup_is_escaped() {
+    let site = Playground::open(&server::playground_dir());
     let markup = "</script><img src=x onerror=top.taken=1>";
     let scenario =
         format!(r#"{{ "version": 1, "name": "mine", "about": "{markup}", "nodes": 3, "run_for": "1s" }}"#);
@@ -152,7 +152,7 @@ fn errors_keep_the_scenario_and_text_stays_text() {
         assert_eq!(site.get("text"), text);
     }
     assert_eq!(
-        site.viewer(
+        site.eval_in_viewer(
             "[inner.getElementById('about').textContent, inner.images.length + document.images.length]"
         ),
         json!([markup, 0])
@@ -169,12 +169,13 @@ fn errors_keep_the_scenario_and_text_stays_text() {
     assert!(site.get("trouble").contains("link is damaged") && site.get("text") == scenario);
 }
 
-/// No input is known to make the simulator panic, so a copy of the site traps in its place, once.
+/// No known input makes the simulator panic, so the test patches a copy of the site to trap on
+/// one seed.
 #[test]
 #[ignore = "needs `make playground`"]
-fn a_trap_gives_a_message_and_the_next_run_works() {
+fn wasm_trap_shows_an_error_and_the_next_run_works() {
     let copy = tempfile::tempdir().unwrap();
-    for file in std::fs::read_dir(server::playground()).unwrap().map(Result::unwrap) {
+    for file in std::fs::read_dir(server::playground_dir()).unwrap().map(Result::unwrap) {
         std::fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
     }
     // Asking for 4 GB makes the module's allocation panic.
@@ -192,18 +193,18 @@ fn a_trap_gives_a_message_and_the_next_run_works() {
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn the_controls_name_the_planted_bug_and_lose_no_click() {
-    let site = Playground::open(&server::playground());
-    let bug = || site.browser.text("return document.getElementById('bug').selectedOptions[0].text");
+fn controls_show_the_planted_bug_and_do_not_drop_clicks() {
+    let site = Playground::open(&server::playground_dir());
+    let bug = || site.browser.eval_text("return document.getElementById('bug').selectedOptions[0].text");
     site.set("scenario", "teaching/reads-locally");
     assert_eq!(bug(), "reads-locally (from the scenario)");
     site.set("scenario", "paper/figure-8");
     site.set("bug", "commits-older-term");
     assert_eq!([site.get("scenario"), bug()], ["paper/figure-8", "commits-older-term"]);
-    let before = site.viewer("page.moment").as_u64();
+    let before = site.eval_in_viewer("page.moment").as_u64();
     site.click("#edit");
     site.browser.press("\u{e012}");
-    assert!(site.viewer("page.moment").as_u64() < before, "the arrow keys do not reach the run");
+    assert!(site.eval_in_viewer("page.moment").as_u64() < before, "the arrow keys do not reach the run");
 
     site.set("scenario", "campaign/small");
     site.set("bug", "next-index-stuck");
@@ -212,6 +213,6 @@ fn the_controls_name_the_planted_bug_and_lose_no_click() {
     site.browser.press("7");
     site.click("#fuzz");
     assert!(site.get("status").contains("shrunk from"), "{}", site.get("status"));
-    let heading = site.viewer("inner.querySelector('#finding strong').textContent");
+    let heading = site.eval_in_viewer("inner.querySelector('#finding strong').textContent");
     assert!(heading.as_str().unwrap().starts_with("✗ cluster did not make progress"), "{heading}");
 }

@@ -1,17 +1,18 @@
-//! Serves a folder on loopback, because a page from a file can start no worker.
+//! Serves a folder on loopback, because a `file://` page cannot start a web worker.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 
 /// The folder that `make playground` writes.
-pub(crate) fn playground() -> PathBuf {
+pub(crate) fn playground_dir() -> PathBuf {
     let site = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("playground");
     assert!(site.join("whitewater.wasm").exists(), "run `make playground` first");
     site
 }
 
-/// Returns the address of the folder. It is served below a path, as on GitHub Pages, until the process ends.
+/// Serves `folder` until the process exits, and returns its URL. The URL has a path prefix, as on
+/// GitHub Pages.
 pub(crate) fn serve(folder: &Path) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/site/", listener.local_addr().unwrap());
@@ -26,18 +27,27 @@ pub(crate) fn serve(folder: &Path) -> String {
 }
 
 fn respond(mut stream: &TcpStream, folder: &Path) -> Option<()> {
-    let head: Vec<String> =
+    let request_lines: Vec<String> =
         BufReader::new(stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-    let name = head.first()?.split(' ').nth(1)?.strip_prefix("/site/").filter(|name| !name.contains('/'))?;
+    let name = request_lines
+        .first()?
+        .split(' ')
+        .nth(1)?
+        .strip_prefix("/site/")
+        .filter(|name| !name.contains('/'))?;
     let name = if name.is_empty() { "index.html" } else { name };
-    let kind = match name.rsplit('.').next() {
+    let content_type = match name.rsplit('.').next() {
         Some("html") => "text/html",
         Some("css") => "text/css",
         Some("js") => "text/javascript",
         _ => "application/octet-stream",
     };
     let body = std::fs::read(folder.join(name)).ok()?;
-    write!(stream, "HTTP/1.0 200 OK\r\nContent-Type: {kind}\r\nContent-Length: {}\r\n\r\n", body.len())
-        .ok()?;
+    write!(
+        stream,
+        "HTTP/1.0 200 OK\r\nContent-Type: {content_type}\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    )
+    .ok()?;
     stream.write_all(&body).ok()
 }

@@ -1,8 +1,8 @@
 //! The manual documents every field and enumerated value of the output.
 
-use crate::common::{CALM, SCENARIOS, STORMY, folder_with, text, whitewater};
-use crate::exits::run;
-use crate::replay::made;
+use crate::common::{CALM_JSON, SCENARIOS, STORMY_JSON, path_str, temp_dir_with, whitewater};
+use crate::exit_codes::run_stub;
+use crate::replay::figure_8_capsule;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,8 +12,8 @@ use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::Measure;
 use whitewater_sim::run::Settings;
 
-/// The words between backticks, taken apart at everything that no name has in it.
-fn described(page: &str) -> BTreeSet<String> {
+/// The identifiers that appear between backticks in a page of the manual.
+fn documented_names(page: &str) -> BTreeSet<String> {
     let path = format!("{}/../whitewater/docs/{page}", env!("CARGO_MANIFEST_DIR"));
     let text = fs::read_to_string(path).expect("it is part of the repository");
     let text = text.replace("```", "");
@@ -22,68 +22,75 @@ fn described(page: &str) -> BTreeSet<String> {
     words.map(str::to_owned).collect()
 }
 
-/// The names of all fields, except those whose names are data: scenario paths and markers.
-fn fields(value: &Value, into: &mut BTreeSet<String>) {
+/// Collects all field names, except map keys that are data: scenario paths and markers.
+fn collect_fields(value: &Value, names: &mut BTreeSet<String>) {
     match value {
         Value::Object(object) => object.iter().for_each(|(name, value)| {
-            into.insert(name.clone());
+            names.insert(name.clone());
             if name != "drawn" && name != "markers" {
-                fields(value, into);
+                collect_fields(value, names);
             }
         }),
-        Value::Array(values) => values.iter().for_each(|value| fields(value, into)),
+        Value::Array(values) => values.iter().for_each(|value| collect_fields(value, names)),
         Value::String(_) | Value::Number(_) | Value::Bool(_) | Value::Null => {}
     }
 }
 
-/// The fields of documents and of lines of JSON.
-fn fields_of(texts: &[String]) -> BTreeSet<String> {
+/// The field names used in the given JSON or NDJSON texts.
+fn field_names(texts: &[String]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for text in texts {
         for value in serde_json::Deserializer::from_str(text).into_iter::<Value>() {
-            fields(&value.expect("it is JSON"), &mut names);
+            collect_fields(&value.expect("it is JSON"), &mut names);
         }
     }
     names
 }
 
-/// What each command writes, in all its forms.
-fn samples() -> Vec<String> {
-    let story = CALM.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
-    let folder = folder_with(
+/// Sample JSON output of each command, in each of its formats.
+fn sample_outputs() -> Vec<String> {
+    let scripted = CALM_JSON.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
+    let folder = temp_dir_with(
         "artefacts",
-        &[("calm.json", CALM), ("story.json", &story), ("bad.json", "{"), ("stormy.json", STORMY)],
+        &[
+            ("calm.json", CALM_JSON),
+            ("story.json", &scripted),
+            ("bad.json", "{"),
+            ("stormy.json", STORMY_JSON),
+        ],
     );
     let (calm, stormy) = (folder.join("calm.json"), folder.join("stormy.json"));
-    let figure = format!("{SCENARIOS}/paper/figure-8.json");
+    let figure_8 = format!("{SCENARIOS}/paper/figure-8.json");
     let bug = ["--bug", "commits-older-term", "--format", "json"];
     let stdout = |args: &[&str]| String::from_utf8(whitewater(args).stdout).expect("it is text");
     let mut samples = vec![
-        stdout(&[&["run", &figure][..], &bug].concat()),
-        stdout(&[&["run", text(&stormy), "--seeds", "1..20"][..], &bug].concat()),
-        stdout(&["run", text(&calm), "--trace", "short", "--format", "ndjson"]),
-        stdout(&["check", text(&folder), "--format", "json"]),
-        stdout(&["check", text(&folder), "--format", "ndjson"]),
+        stdout(&[&["run", &figure_8][..], &bug].concat()),
+        stdout(&[&["run", path_str(&stormy), "--seeds", "1..20"][..], &bug].concat()),
+        stdout(&["run", path_str(&calm), "--trace", "short", "--format", "ndjson"]),
+        stdout(&["check", path_str(&folder), "--format", "json"]),
+        stdout(&["check", path_str(&folder), "--format", "ndjson"]),
     ];
     for (bug, exit) in [("disappoints", Exit::Unmet), ("wavers", Exit::Nondeterministic)] {
-        let (ended, text) = run(&format!("sample-{bug}"), &["--bug", bug, "--twice", "--format", "json"]);
-        assert_eq!(ended, exit);
+        let (actual_exit, text) =
+            run_stub(&format!("sample-{bug}"), &["--bug", bug, "--twice", "--format", "json"]);
+        assert_eq!(actual_exit, exit);
         samples.push(text);
     }
     for topic in ["systems", "properties", "faults", "bugs", "markers", "measures"] {
         samples.push(stdout(&["list", topic, "--format", "json"]));
     }
-    samples.push(stdout(&["list", "scenarios", text(&calm), "--format", "ndjson"]));
-    let capsule = made(Settings::default()).file("artefacts-capsule", |found| found.digest ^= 1);
-    samples.push(stdout(&["replay", text(&capsule), "--format", "json"]));
-    samples.push(stdout(&[&["why", &figure][..], &bug].concat()));
+    samples.push(stdout(&["list", "scenarios", path_str(&calm), "--format", "ndjson"]));
+    let capsule =
+        figure_8_capsule(Settings::default()).write("artefacts-capsule", |capsule| capsule.digest ^= 1);
+    samples.push(stdout(&["replay", path_str(&capsule), "--format", "json"]));
+    samples.push(stdout(&[&["why", &figure_8][..], &bug].concat()));
     for option in ["--events", "--history"] {
         let file = folder.join("export.ndjson");
-        whitewater(&["run", text(&stormy), "--seed", "3", option, text(&file)]);
+        whitewater(&["run", path_str(&stormy), "--seed", "3", option, path_str(&file)]);
         samples.push(fs::read_to_string(&file).expect("it was written"));
     }
     let (reports, default) = (folder.join("reports"), format!("{SCENARIOS}/campaign/default.json"));
-    let fuzz = ["fuzz", &default, "--seeds", "20", "--shard", "1/2", "--report-dir", text(&reports)];
+    let fuzz = ["fuzz", &default, "--seeds", "20", "--shard", "1/2", "--report-dir", path_str(&reports)];
     for _ in 0..2 {
         samples.push(stdout(&[&fuzz, &bug[..]].concat()));
     }
@@ -91,11 +98,11 @@ fn samples() -> Vec<String> {
 }
 
 #[test]
-fn every_field_of_every_artefact_is_described() {
-    let described = described("formats.md");
-    let names = fields_of(&samples());
+fn every_json_output_field_is_documented() {
+    let documented = documented_names("formats.md");
+    let names = field_names(&sample_outputs());
     assert!(names.len() > 120, "only {} fields were seen", names.len());
-    for wanted in [
+    for required in [
         "nondeterminism",
         "facts",
         "measures",
@@ -108,20 +115,20 @@ fn every_field_of_every_artefact_is_described() {
         "trail",
         "buckets",
     ] {
-        assert!(names.contains(wanted), "no sample has `{wanted}`");
+        assert!(names.contains(required), "no sample has `{required}`");
     }
-    let missing: Vec<&String> = names.difference(&described).collect();
+    let missing: Vec<&String> = names.difference(&documented).collect();
     assert!(missing.is_empty(), "docs/formats.md does not describe {missing:?}");
 }
 
 #[test]
-fn every_word_that_may_stand_in_an_artefact_is_described() {
-    let markers = described("properties.md");
+fn every_marker_fault_family_and_measure_is_documented() {
+    let markers = documented_names("properties.md");
     for marker in Marker::ALL.map(Marker::name) {
         assert!(markers.contains(marker), "docs/properties.md does not describe {marker}");
     }
-    let described = described("formats.md");
+    let documented = documented_names("formats.md");
     let names = Family::ALL.into_iter().map(Family::name).chain(Measure::ALL.map(Measure::name));
-    let missing: Vec<&str> = names.filter(|name| !described.contains(*name)).collect();
+    let missing: Vec<&str> = names.filter(|name| !documented.contains(*name)).collect();
     assert!(missing.is_empty(), "docs/formats.md does not describe {missing:?}");
 }

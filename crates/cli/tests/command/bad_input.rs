@@ -1,19 +1,19 @@
-//! Bad input: each file is refused in no time, at its place, with a word about what is wrong.
+//! Invalid input: each bad file is rejected quickly, with the location and cause of the error.
 
-use crate::common::{CALM, cpu_limited, folder, folder_with, stderr, stdout, text, whitewater};
+use crate::common::{CALM_JSON, cpu_limited, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command as Process;
-use whitewater_scenario::scenario::steers;
+use whitewater_scenario::scenario::is_terminal_control;
 
-const BAD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bad");
+const BAD_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bad");
 
-/// The CPU time that a refusal may use. It needs milliseconds.
+/// The CPU time limit for rejecting a file, which normally takes milliseconds.
 const CPU_SECONDS: u32 = 2;
 
-/// The file, the line and the column of the first mistake, a word of what is said.
-const FILES: &[(&str, usize, usize, &str)] = &[
+/// For each bad file: its name, the line and column of its first error, and part of the message.
+const BAD_FILES: &[(&str, usize, usize, &str)] = &[
     ("after-the-end", 11, 13, "9s is after the end of the run"),
     ("at-and-when", 11, 27, "not both"),
     ("bare-number", 9, 38, "expected a duration such as"),
@@ -68,84 +68,98 @@ const FILES: &[(&str, usize, usize, &str)] = &[
     ("wrong-type", 6, 12, "expected a whole number"),
 ];
 
-/// What `check` says about a path that it must refuse.
-fn refused(path: &str) -> String {
+/// Runs `check` on `path`, asserts that it exits with 2, and returns its stderr.
+fn check_errors(path: &str) -> String {
     let output = cpu_limited(CPU_SECONDS, &["check", path]).output().expect("the command starts");
     assert_eq!(output.status.code(), Some(2), "{path}: {}: {}", output.status, stdout(&output));
     stderr(&output)
 }
 
 #[test]
-fn each_bad_file_is_refused_at_its_place() {
-    for (name, line, column, word) in FILES {
-        let file = format!("{BAD}/{name}.json");
-        let said = refused(&file);
-        assert!(said.starts_with("error: ") && said.contains(word), "{name}: {word} is missing in\n{said}");
-        let first = said.lines().find_map(|line| line.trim_start().strip_prefix("--> "));
-        assert_eq!(first, Some(format!("{file}:{line}:{column}").as_str()), "{said}");
+fn each_bad_file_is_rejected_with_line_and_column() {
+    for (name, line, column, expected) in BAD_FILES {
+        let file = format!("{BAD_DIR}/{name}.json");
+        let errors = check_errors(&file);
+        assert!(
+            errors.starts_with("error: ") && errors.contains(expected),
+            "{name}: {expected} is missing in\n{errors}"
+        );
+        let location = errors.lines().find_map(|line| line.trim_start().strip_prefix("--> "));
+        assert_eq!(location, Some(format!("{file}:{line}:{column}").as_str()), "{errors}");
     }
 }
 
-/// A slip in the name of a system must not switch a scenario off that comes with its folder, nor one in an option that is
-/// drawn a part of its seeds.
+/// A misspelt system name must not silently skip a scenario that is run as part of a folder. Nor
+/// may an invalid value of a randomized option skip some of its seeds.
 #[test]
-fn what_asks_too_much_of_its_system_is_not_skipped_with_its_folder() {
+fn invalid_system_settings_in_a_folder_are_an_error_not_a_skip() {
     for name in ["unknown-system", "unknown-option", "unknown-bug", "option-sometimes-out-of-range"] {
-        let wrong = fs::read_to_string(format!("{BAD}/{name}.json")).unwrap();
-        let folder = folder_with(&format!("slip-{name}"), &[("calm.json", CALM), ("wrong.json", &wrong)]);
-        let folder = text(&folder);
-        for verb in ["run", "fuzz"] {
-            let output = whitewater(&[verb, folder, "--seeds", "1"]);
-            assert_eq!(output.status.code(), Some(2), "{verb} {name}: {}", stdout(&output));
-            assert!(stderr(&output).contains("wrong.json:7:"), "{verb} {name}: {}", stderr(&output));
+        let invalid = fs::read_to_string(format!("{BAD_DIR}/{name}.json")).unwrap();
+        let folder =
+            temp_dir_with(&format!("slip-{name}"), &[("calm.json", CALM_JSON), ("wrong.json", &invalid)]);
+        let folder = path_str(&folder);
+        for subcommand in ["run", "fuzz"] {
+            let output = whitewater(&[subcommand, folder, "--seeds", "1"]);
+            assert_eq!(output.status.code(), Some(2), "{subcommand} {name}: {}", stdout(&output));
+            assert!(stderr(&output).contains("wrong.json:7:"), "{subcommand} {name}: {}", stderr(&output));
         }
     }
 }
 
 #[test]
-fn no_bad_file_is_left_out() {
-    let mut names: Vec<String> = fs::read_dir(BAD)
+fn table_covers_every_bad_file() {
+    let mut names: Vec<String> = fs::read_dir(BAD_DIR)
         .unwrap()
         .map(|entry| entry.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned())
         .collect();
     names.sort();
-    assert_eq!(names, FILES.iter().map(|(name, ..)| (*name).to_owned()).collect::<Vec<_>>());
+    assert_eq!(names, BAD_FILES.iter().map(|(name, ..)| (*name).to_owned()).collect::<Vec<_>>());
 }
 
 #[test]
-fn all_mistakes_of_all_files_are_told_at_once() {
-    let output = whitewater(&["check", BAD, "--format", "json"]);
+fn check_reports_all_errors_of_all_files() {
+    let output = whitewater(&["check", BAD_DIR, "--format", "json"]);
     assert_eq!(output.status.code(), Some(2));
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
-    // A list has no field of a scenario, so it is passed over when it comes with its folder.
-    assert_eq!(document["summary"]["wrong"], FILES.len() - 1);
+    // `list.json` has no scenario fields, so it is skipped when its folder is scanned.
+    assert_eq!(document["summary"]["wrong"], BAD_FILES.len() - 1);
     assert_eq!(document["exit"], 2);
     let files = document["files"].as_array().unwrap();
-    let many = files.iter().find(|file| file["file"].as_str().unwrap().ends_with("many.json")).unwrap();
-    let lines: Vec<&Value> = many["remarks"].as_array().unwrap().iter().map(|one| &one["place"][0]).collect();
+    let many_errors =
+        files.iter().find(|file| file["file"].as_str().unwrap().ends_with("many.json")).unwrap();
+    let lines: Vec<&Value> =
+        many_errors["remarks"].as_array().unwrap().iter().map(|remark| &remark["place"][0]).collect();
     assert_eq!(lines, [6, 8, 9, 12, 14]);
-    let said = stderr(&whitewater(&["check", BAD]));
+    let errors = stderr(&whitewater(&["check", BAD_DIR]));
     assert!(
-        FILES.iter().all(|(name, ..)| *name == "list" || said.contains(&format!("/{name}.json:"))),
-        "{said}"
+        BAD_FILES.iter().all(|(name, ..)| *name == "list" || errors.contains(&format!("/{name}.json:"))),
+        "{errors}"
     );
 }
 
 #[test]
-fn a_file_of_a_gigabyte_is_not_read() {
-    let folder = folder("gigabyte");
+fn oversized_file_is_rejected_without_being_read() {
+    let folder = temp_dir("gigabyte");
     let file = folder.join("a.json");
     File::create(&file).unwrap().set_len(1 << 30).unwrap();
-    assert!(refused(text(&file)).contains("larger than 1 MiB"));
-    let beside = whitewater(&["check", text(&folder)]);
-    assert_eq!(beside.status.code(), Some(4), "no scenario is that large, so it is passed over in a folder");
-    assert!(stderr(&beside).contains("ignored paths that are not scenarios"), "{}", stderr(&beside));
+    assert!(check_errors(path_str(&file)).contains("larger than 1 MiB"));
+    let folder_output = whitewater(&["check", path_str(&folder)]);
+    assert_eq!(
+        folder_output.status.code(),
+        Some(4),
+        "no scenario is that large, so it is passed over in a folder"
+    );
+    assert!(
+        stderr(&folder_output).contains("ignored paths that are not scenarios"),
+        "{}",
+        stderr(&folder_output)
+    );
 }
 
 #[test]
-fn what_is_not_text_is_shown_where_it_begins() {
-    let folder = folder("bytes");
-    for (name, bytes, word) in [
+fn invalid_encoding_is_reported_at_the_first_bad_byte() {
+    let folder = temp_dir("bytes");
+    for (name, bytes, expected) in [
         ("latin.json", &b"{\n \"n\xc3\xa4me\": \"\xe4\" }"[..], "latin.json:2:11"),
         ("binary.json", b"\x7fELF\xff\xfe\x00", "binary.json:1:5"),
         ("utf-16.json", b"\xff\xfe{\x00}\x00", "utf-16.json:1:1"),
@@ -153,78 +167,78 @@ fn what_is_not_text_is_shown_where_it_begins() {
         ("nul.json", b"{\0}", "nul.json:1:2"),
     ] {
         fs::write(folder.join(name), bytes).unwrap();
-        let said = refused(text(&folder.join(name)));
-        assert!(said.contains(word), "{word} is missing in\n{said}");
-        assert!(said.chars().all(|c| c == '\n' || !c.is_control()), "{said:?}");
+        let errors = check_errors(path_str(&folder.join(name)));
+        assert!(errors.contains(expected), "{expected} is missing in\n{errors}");
+        assert!(errors.chars().all(|c| c == '\n' || !c.is_control()), "{errors:?}");
     }
 }
 
 #[cfg(unix)]
 #[test]
-fn the_name_of_a_file_does_not_steer_the_terminal() {
-    let unmet = CALM.replace("\"2s\"", "\"1ns\"");
+fn control_characters_in_file_names_are_escaped() {
+    let unmet = CALM_JSON.replace("\"2s\"", "\"1ns\"");
     let folder =
-        folder_with("steering", &[("a\u{1b}[2J.json", &unmet), ("b\n::error::\u{202e}.json", &unmet)]);
-    let two_lines = folder.join("b\n::error::\u{202e}.json");
-    let tame = |args: &[&str]| {
-        let output = whitewater(&[args, &[text(&folder)]].concat());
-        let said = stdout(&output) + &stderr(&output);
-        assert!(said.chars().all(|c| c == '\n' || !steers(c)), "{said:?}");
-        assert!(said.lines().all(|line| !line.starts_with("::")), "{said}");
-        said
+        temp_dir_with("steering", &[("a\u{1b}[2J.json", &unmet), ("b\n::error::\u{202e}.json", &unmet)]);
+    let multiline_name = folder.join("b\n::error::\u{202e}.json");
+    let run_sanitized = |args: &[&str]| {
+        let output = whitewater(&[args, &[path_str(&folder)]].concat());
+        let printed = stdout(&output) + &stderr(&output);
+        assert!(printed.chars().all(|c| c == '\n' || !is_terminal_control(c)), "{printed:?}");
+        assert!(printed.lines().all(|line| !line.starts_with("::")), "{printed}");
+        printed
     };
     for args in [&["run"][..], &["run", "--set", "nodes=none"], &["check"], &["list", "scenarios"], &["fuzz"]]
     {
-        assert!(tame(args).contains("the file name contains a line break"));
+        assert!(run_sanitized(args).contains("the file name contains a line break"));
     }
-    fs::remove_file(two_lines).unwrap();
-    let said = tame(&["run", "-v"]);
-    assert!(said.contains(r"a\u001b[2J.json' --seed 1"), "the line to paste names the file: {said}");
+    fs::remove_file(multiline_name).unwrap();
+    let printed = run_sanitized(&["run", "-v"]);
+    assert!(printed.contains(r"a\u001b[2J.json' --seed 1"), "the line to paste names the file: {printed}");
 }
 
 #[cfg(unix)]
 #[test]
 fn pipes_and_devices_are_not_opened() {
-    let folder = folder("pipes");
+    let folder = temp_dir("pipes");
     let pipe = folder.join("pipe.json");
     assert!(Process::new("mkfifo").arg(&pipe).status().unwrap().success());
-    for path in [text(&pipe), text(&folder), "/dev/zero"] {
-        assert!(refused(path).contains("not a regular file"), "{path}");
+    for path in [path_str(&pipe), path_str(&folder), "/dev/zero"] {
+        assert!(check_errors(path).contains("not a regular file"), "{path}");
     }
 }
 
 #[cfg(unix)]
 #[test]
-fn links_that_lead_nowhere_are_told_of_when_they_look_like_scenarios() {
+fn broken_symlinks_are_reported_only_if_named_like_scenarios() {
     use std::os::unix::fs::symlink;
-    let folder = folder_with("nowhere", &[("calm.json", CALM)]);
+    let folder = temp_dir_with("nowhere", &[("calm.json", CALM_JSON)]);
     symlink("/no/such/file", folder.join("gone.json")).unwrap();
     symlink("loop.json", folder.join("loop.json")).unwrap();
     symlink("other", folder.join("other")).unwrap();
-    let said = refused(text(&folder));
-    assert_eq!(said.matches("error: ").count(), 2, "{said}");
-    assert!(said.contains("gone.json") && said.contains("loop.json"), "{said}");
-    assert!(refused(text(&folder.join("loop.json"))).contains("cannot be read"));
-    assert!(refused("/no/such/file.json").contains("cannot be read"));
+    let errors = check_errors(path_str(&folder));
+    assert_eq!(errors.matches("error: ").count(), 2, "{errors}");
+    assert!(errors.contains("gone.json") && errors.contains("loop.json"), "{errors}");
+    assert!(check_errors(path_str(&folder.join("loop.json"))).contains("cannot be read"));
+    assert!(check_errors("/no/such/file.json").contains("cannot be read"));
 }
 
 #[test]
-fn where_there_is_no_scenario_nothing_ran() {
-    let folder = folder_with("no-scenario", &[("a.txt", "x"), ("b.schema.json", "{}"), (".c.json", "{")]);
+fn folder_without_scenarios_exits_with_4() {
+    let folder = temp_dir_with("no-scenario", &[("a.txt", "x"), ("b.schema.json", "{}"), (".c.json", "{")]);
     fs::create_dir(folder.join("empty.json")).unwrap();
     for command in ["check", "run"] {
-        let output = whitewater(&[command, text(&folder)]);
+        let output = whitewater(&[command, path_str(&folder)]);
         assert_eq!(output.status.code(), Some(4));
         assert!(stderr(&output).starts_with("nothing ran: "), "{}", stderr(&output));
     }
-    assert_eq!(whitewater(&["list", "scenarios", text(&folder)]).status.code(), Some(4));
+    assert_eq!(whitewater(&["list", "scenarios", path_str(&folder)]).status.code(), Some(4));
 }
 
 #[test]
-fn one_bad_file_among_good_ones_is_enough_and_nothing_runs() {
-    let good = folder_with("among", &[("calm.json", CALM)]);
-    let bad = Path::new(BAD).join("empty.json");
-    let output = whitewater(&["run", text(&good), text(&bad), "/no/such.json"]);
+fn one_bad_file_prevents_all_scenarios_from_running() {
+    let good = temp_dir_with("among", &[("calm.json", CALM_JSON)]);
+    let bad = Path::new(BAD_DIR).join("empty.json");
+    let output = whitewater(&["run", path_str(&good), path_str(&bad), "/no/such.json"]);
     assert_eq!(output.status.code(), Some(2));
     assert!(output.stdout.is_empty());
     assert_eq!(stderr(&output).matches("error: ").count(), 2, "{}", stderr(&output));

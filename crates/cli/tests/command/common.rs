@@ -1,19 +1,19 @@
-//! The command as a process, and folders of their own for tests that need files.
+//! Shared helpers: running the binary, sample scenarios and per-test temporary folders.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// The scenarios of the repository.
+/// The repository's scenario folder.
 pub(crate) const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios");
 
-/// A scenario that takes a moment.
-pub(crate) const CALM: &str = r#"{ "version": 1, "name": "calm", "about": "Nothing happens.", "nodes": 3, "run_for": "3s",
+/// A short scenario without faults.
+pub(crate) const CALM_JSON: &str = r#"{ "version": 1, "name": "calm", "about": "Nothing happens.", "nodes": 3, "run_for": "3s",
     "clients": [{ "count": 1, "every": "100ms" }], "expect": [{ "leader_within": "2s" }] }"#;
 
-/// A scenario in which much goes wrong, clients never learn what became of some of their requests, and what
-/// is measured keeps to its bounds.
-pub(crate) const STORMY: &str = r#"{ "version": 1, "name": "stormy", "about": "Leaders fall.", "nodes": { "one_of": [3, 5] },
+/// A scenario with many faults. Some client requests end with an unknown outcome, and all measures
+/// stay within their bounds.
+pub(crate) const STORMY_JSON: &str = r#"{ "version": 1, "name": "stormy", "about": "Leaders fall.", "nodes": { "one_of": [3, 5] },
     "run_for": "8s", "network": { "latency": { "uniform": ["1ms", "5ms"] }, "loss": 0.05, "duplicate": 0.05 },
     "clients": [{ "count": 4, "every": "40ms", "keys": 3, "reads": 0.3 }],
     "chaos": [{ "every": { "exponential": { "mean": "800ms" } }, "swarm": false, "pick": [
@@ -24,70 +24,71 @@ pub(crate) const STORMY: &str = r#"{ "version": 1, "name": "stormy", "about": "L
     "expect": [{ "measured": { "what": "election_time", "percent": 99, "at_most": "9s" } },
         { "measured": { "what": "throughput", "at_least": 1 } }] }"#;
 
-/// An empty folder that no other test uses.
-pub(crate) fn folder(name: &str) -> PathBuf {
+/// Creates an empty temporary folder. `name` must be unique to the test.
+pub(crate) fn temp_dir(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).expect("the folder of the tests can be written");
     folder
 }
 
-/// A folder with these files in it.
-pub(crate) fn folder_with(name: &str, files: &[(&str, &str)]) -> PathBuf {
-    let folder = folder(name);
-    for (file, text) in files {
+/// Creates a temporary folder that contains `files`.
+pub(crate) fn temp_dir_with(name: &str, files: &[(&str, &str)]) -> PathBuf {
+    let folder = temp_dir(name);
+    for (file, contents) in files {
         let path = folder.join(file);
         fs::create_dir_all(path.parent().expect("it is below the folder")).expect("it can be created");
-        fs::write(path, text).expect("it can be written");
+        fs::write(path, contents).expect("it can be written");
     }
     folder
 }
 
-/// The command with these arguments, not started yet; it does not see on which service the tests run.
-pub(crate) fn process(args: &[&str]) -> Command {
-    isolated(Command::new(env!("CARGO_BIN_EXE_whitewater")), args)
+/// Builds a `whitewater` command without starting it. GitHub Actions variables are removed.
+pub(crate) fn cli_command(args: &[&str]) -> Command {
+    without_ci_env(Command::new(env!("CARGO_BIN_EXE_whitewater")), args)
 }
 
-/// Like [`process`], but on Unix it is killed after `seconds` of CPU time. Waiting for a core does not count.
+/// Like [`cli_command`], but on Unix it is killed after `seconds` of CPU time. Waiting for a core does not count.
 pub(crate) fn cpu_limited(seconds: u32, args: &[&str]) -> Command {
-    limited(&format!("-t {seconds}"), args)
+    with_ulimit(&format!("-t {seconds}"), args)
 }
 
-/// Like [`process`], but on Unix with these arguments of `ulimit`. A write beyond `-f` fails, as on a full disk.
-pub(crate) fn limited(limit: &str, args: &[&str]) -> Command {
+/// Like [`cli_command`], but on Unix it runs under `ulimit` with the arguments `limit`. A write beyond
+/// `-f` fails, as on a full disk.
+pub(crate) fn with_ulimit(limit: &str, args: &[&str]) -> Command {
     if !cfg!(unix) {
-        return process(args);
+        return cli_command(args);
     }
     let mut shell = Command::new("sh");
     let script = format!(r#"trap '' XFSZ; ulimit {limit} && exec "$0" "$@""#);
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_whitewater")]);
-    isolated(shell, args)
+    without_ci_env(shell, args)
 }
 
-fn isolated(mut process: Command, args: &[&str]) -> Command {
-    process.args(args);
+fn without_ci_env(mut command: Command, args: &[&str]) -> Command {
+    command.args(args);
     for variable in ["GITHUB_ACTIONS", "GITHUB_STEP_SUMMARY", "GITHUB_WORKSPACE"] {
-        process.env_remove(variable);
+        command.env_remove(variable);
     }
-    process
+    command
 }
 
-/// What the command does with these arguments.
+/// Runs the binary to completion and returns its output.
 pub(crate) fn whitewater(args: &[&str]) -> Output {
-    process(args).output().expect("the command starts")
+    cli_command(args).output().expect("the command starts")
 }
 
-/// What went to standard output.
+/// The captured stdout as a string.
 pub(crate) fn stdout(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).expect("output is text")
 }
 
-/// What went to standard error.
+/// The captured stderr as a string.
 pub(crate) fn stderr(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).expect("messages are text")
 }
 
-/// A path as an argument.
-pub(crate) fn text(path: &Path) -> &str {
+/// Converts a path to a string argument.
+pub(crate) fn path_str(path: &Path) -> &str {
     path.to_str().expect("the paths of tests are text")
 }

@@ -1,7 +1,7 @@
-//! The debugger from outside: the same bytes twice, over a pipe, and whatever people may type.
+//! The debugger through the CLI: deterministic output, piped input and invalid commands.
 
-use crate::common::{SCENARIOS, folder, process, stderr, stdout, text, whitewater};
-use crate::replay::made;
+use crate::common::{SCENARIOS, cli_command, path_str, stderr, stdout, temp_dir, whitewater};
+use crate::replay::figure_8_capsule;
 use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;
@@ -11,13 +11,13 @@ use whitewater_sim::run::Settings;
 const HEADING: &str = "FAIL leader is missing a committed entry (leader_completeness, §5.4)";
 
 fn replay(capsule: &Path, args: &[&str]) -> (Option<i32>, String, String) {
-    let output = whitewater(&[&["replay", text(capsule)], args].concat());
+    let output = whitewater(&[&["replay", path_str(capsule)], args].concat());
     (output.status.code(), stdout(&output), stderr(&output))
 }
 
-/// What comes of these lines over a pipe, the last of which may lack its end.
-fn piped(capsule: &Path, lines: &[u8]) -> (Option<i32>, String) {
-    let mut child = process(&["replay", text(capsule), "-i"])
+/// Pipes `lines` to the interactive debugger. The last line need not end with a newline.
+fn replay_with_stdin(capsule: &Path, lines: &[u8]) -> (Option<i32>, String) {
+    let mut child = cli_command(&["replay", path_str(capsule), "-i"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -29,136 +29,147 @@ fn piped(capsule: &Path, lines: &[u8]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn a_script_gives_the_same_bytes_twice_and_says_what_it_was_asked() {
-    let capsule = made(Settings::default()).file("debug-twice", |_| ());
+fn exec_script_is_deterministic_and_echoes_its_commands() {
+    let capsule = figure_8_capsule(Settings::default()).write("debug-twice", |_| ());
     let script = "g violation; rc; p n3; why";
-    let (code, said, warned) = replay(&capsule, &["--exec", script]);
-    assert_eq!((code, warned.as_str()), (Some(1), ""), "{said}");
-    assert_eq!(replay(&capsule, &["--exec", script]).1, said);
-    let asked: Vec<&str> = said.lines().filter_map(|line| line.strip_prefix("> ")).collect();
-    assert_eq!(asked, ["g violation", "rc", "p n3", "why"]);
-    assert!(said.starts_with("Reproduced: leader_completeness at step 34 (recorded by "), "{said}");
-    let (_, back) = said.split_once("> rc\n").expect("one goes back");
+    let (code, printed, warnings) = replay(&capsule, &["--exec", script]);
+    assert_eq!((code, warnings.as_str()), (Some(1), ""), "{printed}");
+    assert_eq!(replay(&capsule, &["--exec", script]).1, printed);
+    let echoed: Vec<&str> = printed.lines().filter_map(|line| line.strip_prefix("> ")).collect();
+    assert_eq!(echoed, ["g violation", "rc", "p n3", "why"]);
+    assert!(printed.starts_with("Reproduced: leader_completeness at step 34 (recorded by "), "{printed}");
+    let (_, after_rewind) = printed.split_once("> rc\n").expect("one goes back");
     assert!(
-        back.contains("  FAIL entry from an older term committed (committed_by_the_rule, §5.4.2)\n")
-            && back.contains("  n3      follower in term 4\n"),
-        "{said}"
+        after_rewind.contains("  FAIL entry from an older term committed (committed_by_the_rule, §5.4.2)\n")
+            && after_rewind.contains("  n3      follower in term 4\n"),
+        "{printed}"
     );
-    let (_, story) = said.split_once("> why\n").expect("a story is asked for");
-    assert!(story.starts_with(HEADING) && story.contains("  breaks §5.4.2"), "{said}");
-    assert!(!said.contains('\u{1b}'), "no colour in a pipe");
+    let (_, explanation) = printed.split_once("> why\n").expect("a story is asked for");
+    assert!(explanation.starts_with(HEADING) && explanation.contains("  breaks §5.4.2"), "{printed}");
+    assert!(!printed.contains('\u{1b}'), "no colour in a pipe");
 }
 
 #[cfg(target_os = "linux")]
 #[test]
-fn a_terminal_gets_a_hint_what_to_type_first() {
-    let capsule = made(Settings::default()).file("debug-hint", |_| ());
-    let said = crate::terminal::on_a_terminal("dumb", &["replay", text(&capsule), "-i"]);
-    assert!(said.contains("\n  Type `why` for an explanation, "), "{said}");
+fn interactive_debugger_shows_a_hint_on_a_terminal() {
+    let capsule = figure_8_capsule(Settings::default()).write("debug-hint", |_| ());
+    let printed = crate::terminal::run_in_terminal("dumb", &["replay", path_str(&capsule), "-i"]);
+    assert!(printed.contains("\n  Type `why` for an explanation, "), "{printed}");
 }
 
 #[test]
-fn a_pipe_is_as_good_as_a_script_and_an_empty_line_asks_again() {
-    let capsule = made(Settings::default()).file("debug-pipe", |_| ());
+fn piped_input_matches_exec_and_empty_line_repeats_the_command() {
+    let capsule = figure_8_capsule(Settings::default()).write("debug-pipe", |_| ());
     let script = replay(&capsule, &["--exec", "g 10; s; s; net"]).1;
-    let (code, said) = piped(&capsule, b"g 10\ns\n\nnet");
-    assert_eq!((code, said.replace("> \n", "> s\n")), (Some(1), script));
-    assert_eq!(piped(&capsule, b"").0, Some(1), "ctrl-D leaves");
-    let (code, said) = piped(&capsule, b"q\nnonsense\n");
-    assert!(code == Some(1) && !said.contains("nonsense"), "{said}");
+    let (code, printed) = replay_with_stdin(&capsule, b"g 10\ns\n\nnet");
+    assert_eq!((code, printed.replace("> \n", "> s\n")), (Some(1), script));
+    assert_eq!(replay_with_stdin(&capsule, b"").0, Some(1), "ctrl-D leaves");
+    let (code, printed) = replay_with_stdin(&capsule, b"q\nnonsense\n");
+    assert!(code == Some(1) && !printed.contains("nonsense"), "{printed}");
 }
 
 #[test]
-fn what_cannot_be_understood_is_2_before_anything_runs_and_forgiven_at_the_prompt() {
-    let capsule = made(Settings::default()).file("debug-wrong", |_| ());
-    for (option, value, why) in [
+fn invalid_command_exits_with_2_in_a_flag_but_not_at_the_prompt() {
+    let capsule = figure_8_capsule(Settings::default()).write("debug-wrong", |_| ());
+    for (option, value, reason) in [
         ("--exec", "g end; stpe", "unknown command `stpe`"),
         ("--exec", "p n99", "expected a node from n1 to n5, found `n99`"),
         ("--break", "count(leders) > 1", "did you mean `leaders`?"),
         ("--break", "n9.term > 1", "found `n9`"),
     ] {
-        let (code, said, told) = replay(&capsule, &[option, value]);
-        assert_eq!((code, said.as_str()), (Some(2), ""), "{value}: {told}");
-        assert!(told.contains(why) && told.contains(option), "{told}");
+        let (code, printed, errors) = replay(&capsule, &[option, value]);
+        assert_eq!((code, printed.as_str()), (Some(2), ""), "{value}: {errors}");
+        assert!(errors.contains(reason) && errors.contains(option), "{errors}");
     }
-    let hostile =
+    let garbage =
         [&b"x".repeat(70_000)[..], b"\nbreak ((((((\np n99\n\xff\xfe\x1b[2J\ng violation\n"].concat();
-    let (code, said) = piped(&capsule, &hostile);
+    let (code, printed) = replay_with_stdin(&capsule, &garbage);
     assert_eq!(code, Some(1));
-    assert!(said.contains("found `n99`") && said.contains(&format!("  {HEADING}\n")), "{said}");
-    assert!(!said.contains('\u{1b}'), "what is typed does not steer a terminal");
+    assert!(printed.contains("found `n99`") && printed.contains(&format!("  {HEADING}\n")), "{printed}");
+    assert!(!printed.contains('\u{1b}'), "what is typed does not steer a terminal");
     assert_eq!(replay(&capsule, &["-i", "--format", "json"]).0, Some(2));
 }
 
 #[test]
-fn a_capsule_that_is_not_reproduced_can_be_looked_at_and_is_5() {
-    let capsule = made(Settings::default()).file("debug-parted", |found| found.digest ^= 1);
-    let (code, said, _) = replay(&capsule, &["--exec", "g 19"]);
+fn unreproduced_capsule_can_be_debugged_and_exits_with_5() {
+    let capsule = figure_8_capsule(Settings::default()).write("debug-parted", |failure| failure.digest ^= 1);
+    let (code, printed, _) = replay(&capsule, &["--exec", "g 19"]);
     assert_eq!(code, Some(5));
     assert!(
-        said.contains("Not reproduced: this run differs from the recorded one\n")
-            && said.contains("> g 19\n"),
-        "{said}"
+        printed.contains("Not reproduced: this run differs from the recorded one\n")
+            && printed.contains("> g 19\n"),
+        "{printed}"
     );
 }
 
 #[test]
-fn the_trace_up_to_somewhere_comes_with_all_nodes() {
-    let capsule = made(Settings::default()).file("debug-to", |_| ());
-    let (code, said, _) = replay(&capsule, &["--to", "19"]);
+fn to_and_break_flags_print_the_trace_and_all_node_states() {
+    let capsule = figure_8_capsule(Settings::default()).write("debug-to", |_| ());
+    let (code, printed, _) = replay(&capsule, &["--to", "19"]);
     assert_eq!(code, Some(1));
-    assert!(said.contains("step  n1  n2  n3  n4  n5   event\n") && !said.contains(" action 5"), "{said}");
-    assert!(said.contains("\n  n1  leader     term 4 ") && said.contains("\n  n5  down "), "{said}");
-    let (_, said, _) = replay(&capsule, &["--break", "n5.term > 3"]);
     assert!(
-        said.contains("breakpoint 1: n5.term > 3\n") && said.contains("\n  n5  candidate  term 4 "),
-        "{said}"
+        printed.contains("step  n1  n2  n3  n4  n5   event\n") && !printed.contains(" action 5"),
+        "{printed}"
+    );
+    assert!(printed.contains("\n  n1  leader     term 4 ") && printed.contains("\n  n5  down "), "{printed}");
+    let (_, printed, _) = replay(&capsule, &["--break", "n5.term > 3"]);
+    assert!(
+        printed.contains("breakpoint 1: n5.term > 3\n") && printed.contains("\n  n5  candidate  term 4 "),
+        "{printed}"
     );
 }
 
 #[test]
-fn what_was_tried_is_saved_and_runs_and_the_capsule_is_spared() {
-    let capsule = made(Settings::default()).file("debug-save", |_| ());
-    let (saved, other) = (folder("debug-saved").join("tried.json"), folder("debug-saved").join("other.txt"));
-    std::fs::write(&other, "precious").unwrap();
-    let script =
-        format!("g 19; timeout n2; save {}; save {}; save {}", text(&saved), text(&capsule), text(&other));
+fn save_writes_the_modified_run_and_never_overwrites_files() {
+    let capsule = figure_8_capsule(Settings::default()).write("debug-save", |_| ());
+    let (saved, existing) =
+        (temp_dir("debug-saved").join("tried.json"), temp_dir("debug-saved").join("other.txt"));
+    std::fs::write(&existing, "precious").unwrap();
+    let script = format!(
+        "g 19; timeout n2; save {}; save {}; save {}",
+        path_str(&saved),
+        path_str(&capsule),
+        path_str(&existing)
+    );
     let before = std::fs::read(&capsule).unwrap();
-    let (code, said, _) = replay(&capsule, &["--exec", &script]);
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("run modified") && said.contains("cannot overwrite the capsule"), "{said}");
+    let (code, printed, _) = replay(&capsule, &["--exec", &script]);
+    assert_eq!(code, Some(1), "{printed}");
+    assert!(
+        printed.contains("run modified") && printed.contains("cannot overwrite the capsule"),
+        "{printed}"
+    );
     assert_eq!(std::fs::read(&capsule).unwrap(), before);
-    assert!(said.contains("other.txt already exists; choose another file name"), "{said}");
-    assert_eq!(std::fs::read_to_string(&other).unwrap(), "precious");
+    assert!(printed.contains("other.txt already exists; choose another file name"), "{printed}");
+    assert_eq!(std::fs::read_to_string(&existing).unwrap(), "precious");
     let written = std::fs::read_to_string(&saved).unwrap();
-    let scenario = Scenario::parse("tried.json", &written).unwrap_or_else(|wrong| panic!("{}", wrong[0]));
-    let code = if scenario.found().is_some() { 1 } else { 0 };
-    assert!(whitewater(&["check", text(&saved)]).status.success());
+    let scenario = Scenario::parse("tried.json", &written).unwrap_or_else(|errors| panic!("{}", errors[0]));
+    let code = if scenario.recorded_failure().is_some() { 1 } else { 0 };
+    assert!(whitewater(&["check", path_str(&saved)]).status.success());
     if code == 1 {
-        let (code, said, _) = replay(&saved, &[]);
-        assert!(code == Some(1) && said.contains("Reproduced: "), "{said}");
+        let (code, printed, _) = replay(&saved, &[]);
+        assert!(code == Some(1) && printed.contains("Reproduced: "), "{printed}");
     }
-    assert!(said.contains("; new result: "), "{said}");
+    assert!(printed.contains("; new result: "), "{printed}");
 }
 
 #[test]
-fn a_log_says_how_much_of_it_is_a_snapshot() {
-    let reports = folder("debug-snapshot");
+fn log_and_disk_commands_mark_entries_covered_by_a_snapshot() {
+    let reports = temp_dir("debug-snapshot");
     let campaign = format!("{SCENARIOS}/campaign/snapshots.json");
     let bug = ["--seeds", "35..35", "--bug", "install-drops-tail", "--no-shrink", "--report-dir"];
-    let words = [&["fuzz", &campaign], &bug[..], &[text(&reports)]].concat();
-    assert_eq!(whitewater(&words).status.code(), Some(1));
+    let args = [&["fuzz", &campaign], &bug[..], &[path_str(&reports)]].concat();
+    assert_eq!(whitewater(&args).status.code(), Some(1));
     let mut failures = reports.join("failures").read_dir().expect("there are failures");
     let capsule = failures.next().expect("there is one").expect("it can be read").path();
-    let (_, said, _) = replay(&capsule, &["--exec", "g end; p; p n2; log n2; disk n2"]);
-    for (asked, says) in [
+    let (_, printed, _) = replay(&capsule, &["--exec", "g end; p; p n2; log n2; disk n2"]);
+    for (prompt, expected) in [
         ("> p n2\n", ", snapshot at index "),
         ("> log n2\n", "committed, in a snapshot\n"),
         ("> disk n2\n", "committed, in a snapshot\n"),
     ] {
-        let (_, answer) = said.split_once(asked).expect("it was asked");
-        let answer = answer.split("\n> ").next().expect("there is an answer");
-        assert!(answer.contains(says), "{asked}{said}");
+        let (_, response) = printed.split_once(prompt).expect("it was asked");
+        let response = response.split("\n> ").next().expect("there is an answer");
+        assert!(response.contains(expected), "{prompt}{printed}");
     }
 }
 
@@ -179,10 +190,13 @@ fn the_debugger_opens_any_scenario_and_exits_with_its_result() {
 
 #[test]
 fn crashed_node_shows_its_durable_state() {
-    let said = stdout(&whitewater(&["replay", "figure-8", "--exec", "g 25; p; p n1"]));
+    let printed = stdout(&whitewater(&["replay", "figure-8", "--exec", "g 25; p; p n1"]));
     assert!(
-        said.contains("  n1  down       term 4   commit -    applied -    last 3     on disk\n"),
-        "{said}"
+        printed.contains("  n1  down       term 4   commit -    applied -    last 3     on disk\n"),
+        "{printed}"
     );
-    assert!(said.contains("down, with term 4 on disk\n  log     last index 3 (term 4) on disk\n"), "{said}");
+    assert!(
+        printed.contains("down, with term 4 on disk\n  log     last index 3 (term 4) on disk\n"),
+        "{printed}"
+    );
 }

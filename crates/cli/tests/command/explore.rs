@@ -1,33 +1,33 @@
-//! `explore`: every schedule of a small cluster, as people and programs see it.
+//! `explore`: exhaustive search of a small cluster's schedules, with text and JSON output.
 
-use crate::common::{folder, folder_with, process, stderr, stdout, text, whitewater};
+use crate::common::{cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-fn explore(folder: &Path, more: &[&str]) -> std::process::Output {
-    whitewater(&[&["explore", "--progress", "none", "--report-dir", text(folder)], more].concat())
+fn explore(folder: &Path, extra: &[&str]) -> std::process::Output {
+    whitewater(&[&["explore", "--progress", "none", "--report-dir", path_str(folder)], extra].concat())
 }
 
 #[test]
-fn a_pass_says_what_was_tested_reached_and_not_modelled() {
-    let output = explore(&folder("explore-holds"), &["--crashes", "0", "--requests", "0"]);
+fn passing_search_reports_bounds_coverage_and_unmodelled_features() {
+    let output = explore(&temp_dir("explore-holds"), &["--crashes", "0", "--requests", "0"]);
     assert_eq!((output.status.code(), stderr(&output)), (Some(0), String::new()));
-    let told = stdout(&output);
-    for part in [
+    let printed = stdout(&output);
+    for expected in [
         "Explored built-in Raft: 3 nodes with at most 2 election timeouts.",
         "2 elections won, commit index 2, 0 writes acknowledged",
         "Not modelled:\n  heartbeats",
         "Passed: every schedule is safe (1,308 states, ",
     ] {
-        assert!(told.contains(part), "{part}: {told}");
+        assert!(printed.contains(expected), "{expected}: {printed}");
     }
 }
 
 #[test]
-fn a_violation_is_a_capsule_that_replays() {
-    let folder = folder("explore-violated");
+fn violation_is_saved_as_a_replayable_capsule() {
+    let folder = temp_dir("explore-violated");
     let output = explore(&folder, &["--bug", "votes-twice", "--crashes", "0", "--format", "json"]);
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     let document: Value = serde_json::from_slice(&output.stdout).expect("it is one document");
@@ -39,35 +39,35 @@ fn a_violation_is_a_capsule_that_replays() {
     let replayed = whitewater(&["replay", capsule]);
     assert_eq!(replayed.status.code(), Some(1), "{}", stderr(&replayed));
     let output = explore(&folder, &["--bug", "votes-twice", "--crashes", "0"]);
-    let told = stdout(&output);
-    for part in [
+    let printed = stdout(&output);
+    for expected in [
         "built-in Raft (bug: votes-twice)",
         "Counterexample found after 6 events",
         "FAIL two leaders in one term (election_safety, §5.2)",
         "its second vote  breaks §5.2",
         "\n  whitewater replay ",
     ] {
-        assert!(told.contains(part), "{part}: {told}");
+        assert!(printed.contains(expected), "{expected}: {printed}");
     }
 }
 
 #[test]
-fn an_exploration_that_was_stopped_goes_on() {
-    let folder = folder("explore-stopped");
+fn stopped_search_resumes_from_its_checkpoint() {
+    let folder = temp_dir("explore-stopped");
     let file = folder.join("half-way");
-    let bounds = ["--crashes", "0", "--heartbeats", "1", "--save", text(&file)];
+    let bounds = ["--crashes", "0", "--heartbeats", "1", "--save", path_str(&file)];
     let stopped = explore(&folder, &[&bounds[..], &["--for", "1ms"]].concat());
     assert_eq!((stopped.status.code(), file.exists()), (Some(3), true), "{}", stderr(&stopped));
     assert!(stdout(&stopped).contains("Incomplete: stopped after "), "{}", stdout(&stopped));
-    let other = explore(&folder, &["--save", text(&file)]);
-    assert_eq!(other.status.code(), Some(2));
-    assert!(stderr(&other).contains("a different cluster, bounds or system"), "{}", stderr(&other));
-    let done = explore(&folder, &bounds);
-    assert_eq!((done.status.code(), file.exists()), (Some(0), false), "{}", stderr(&done));
+    let mismatched = explore(&folder, &["--save", path_str(&file)]);
+    assert_eq!(mismatched.status.code(), Some(2));
+    assert!(stderr(&mismatched).contains("a different cluster, bounds or system"), "{}", stderr(&mismatched));
+    let resumed = explore(&folder, &bounds);
+    assert_eq!((resumed.status.code(), file.exists()), (Some(0), false), "{}", stderr(&resumed));
     assert!(
-        stdout(&done).contains("329,216 states") && stdout(&done).contains("resumed"),
+        stdout(&resumed).contains("329,216 states") && stdout(&resumed).contains("resumed"),
         "{}",
-        stdout(&done)
+        stdout(&resumed)
     );
 }
 
@@ -75,18 +75,18 @@ fn an_exploration_that_was_stopped_goes_on() {
 fn other_clusters_and_systems_can_be_explored() {
     let scenario = r#"{ "version": 1, "name": "pair", "about": "Two servers.", "nodes": 2, "run_for": "1s",
         "system": { "noraft": {} } }"#;
-    let folder = folder_with("explore-others", &[("pair.json", scenario)]);
+    let folder = temp_dir_with("explore-others", &[("pair.json", scenario)]);
     let file = folder.join("pair.json");
-    let output = explore(&folder, &[text(&file), "--timeouts", "1"]);
+    let output = explore(&folder, &[path_str(&file), "--timeouts", "1"]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-    let told = stdout(&output);
-    assert!(told.contains("noraft: 2 nodes") && told.contains("1 write acknowledged"), "{told}");
-    let wrong = explore(&folder, &["--memory", "much"]);
-    assert_eq!(wrong.status.code(), Some(2));
-    assert!(stderr(&wrong).contains("500MB or 8GB"), "{}", stderr(&wrong));
+    let printed = stdout(&output);
+    assert!(printed.contains("noraft: 2 nodes") && printed.contains("1 write acknowledged"), "{printed}");
+    let invalid = explore(&folder, &["--memory", "much"]);
+    assert_eq!(invalid.status.code(), Some(2));
+    assert!(stderr(&invalid).contains("500MB or 8GB"), "{}", stderr(&invalid));
 }
 
-/// A program in which only n1 has a timer. It handles it with the code in the file `on-timer`.
+/// A program in which only n1 sets a timer. When it fires, the program runs the script `on-timer`.
 const PROGRAM: &str = r#"echo start >>starts
 while read -r line; do case $line in
     '{"hello"'*) echo '{"name":"toy"}' ;;
@@ -95,17 +95,19 @@ while read -r line; do case $line in
     *) echo '{}' ;;
 esac; done"#;
 
-/// Its snapshot name is valid only once in a run.
-const LEADS: &str = r#"echo '{"effects":[{"capture":"first"}],'\
+/// A timer handler that becomes leader. It captures a snapshot under a name that is valid only once
+/// per run.
+const BECOME_LEADER: &str = r#"echo '{"effects":[{"capture":"first"}],'\
 '"state":{"role":"leader","term":1,"commit_index":0,"last_applied":0}}'"#;
 
-/// The JSON result and the warnings of a search of [`PROGRAM`].
-fn explore_program(folder: &Path, on_timer: &str, more: &[&str]) -> (Value, String) {
+/// Explores [`PROGRAM`], and returns the JSON result and stderr.
+fn explore_program(folder: &Path, on_timer: &str, extra: &[&str]) -> (Value, String) {
     fs::write(folder.join("toy.sh"), PROGRAM).expect("the folder is writable");
     fs::write(folder.join("on-timer"), on_timer).expect("the folder is writable");
-    let mut command = process(&["explore", "-j1", "--timeouts", "1", "--nodes", "2", "--format", "ndjson"]);
+    let mut command =
+        cli_command(&["explore", "-j1", "--timeouts", "1", "--nodes", "2", "--format", "ndjson"]);
     let output =
-        command.args(["--program", "sh toy.sh"]).args(more).current_dir(folder).output().expect("it starts");
+        command.args(["--program", "sh toy.sh"]).args(extra).current_dir(folder).output().expect("it starts");
     let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     assert_eq!(result["exit"], output.status.code().expect("it exits"));
     (result, stderr(&output))
@@ -113,8 +115,8 @@ fn explore_program(folder: &Path, on_timer: &str, more: &[&str]) -> (Value, Stri
 
 #[test]
 fn a_program_passes_only_if_it_elects_a_leader() {
-    let folder = folder("explore-program");
-    let (result, _) = explore_program(&folder, LEADS, &[]);
+    let folder = temp_dir("explore-program");
+    let (result, _) = explore_program(&folder, BECOME_LEADER, &[]);
     assert!(result["exit"] == 0 && result["reached"]["elections"] == 1, "{result}");
     assert_eq!(result["program"], "sh toy.sh");
     assert_eq!(result["not_modelled"][0], "duplicate messages (see --copies)");
@@ -123,8 +125,8 @@ fn a_program_passes_only_if_it_elects_a_leader() {
 }
 
 #[test]
-fn the_search_ends_at_the_first_death_of_a_program() {
-    let folder = folder("explore-dies");
+fn search_stops_when_the_external_program_first_exits() {
+    let folder = temp_dir("explore-dies");
     let (result, _) = explore_program(&folder, "exit 1", &[]);
     assert!(result["exit"] == 1 && result["violations"][0]["property"] == "panicked", "{result}");
     assert!(fs::read_to_string(folder.join("starts")).unwrap().lines().count() <= 5);
@@ -132,8 +134,8 @@ fn the_search_ends_at_the_first_death_of_a_program() {
 
 #[test]
 fn a_checkpoint_that_cannot_be_verified_restarts_the_search() {
-    let folder = folder("explore-changed");
-    let (result, _) = explore_program(&folder, LEADS, &["--save", "save", "--memory", "1MB"]);
+    let folder = temp_dir("explore-changed");
+    let (result, _) = explore_program(&folder, BECOME_LEADER, &["--save", "save", "--memory", "1MB"]);
     assert!(result["exit"] == 3 && result["outcome"] == "out_of_memory", "{result}");
     let saved = fs::read(folder.join("save")).unwrap();
     for (file, reason) in [
@@ -149,10 +151,10 @@ fn a_checkpoint_that_cannot_be_verified_restarts_the_search() {
 }
 
 #[test]
-fn a_killed_search_resumes_and_a_bad_path_is_reported_first() {
-    let folder = folder("explore-killed");
+fn killed_search_resumes_and_bad_checkpoint_path_fails_early() {
+    let folder = temp_dir("explore-killed");
     let long_search = |file| {
-        let mut command = process(&["explore", "-j1", "--timeouts", "9", "--save", file]);
+        let mut command = cli_command(&["explore", "-j1", "--timeouts", "9", "--save", file]);
         command.args(["--progress", "none"]).current_dir(&folder);
         command
     };
@@ -169,17 +171,17 @@ fn a_killed_search_resumes_and_a_bad_path_is_reported_first() {
 }
 
 #[test]
-fn a_smaller_capsule_stays_as_long_as_it_reproduces() {
-    let folder = folder("explore-smaller");
+fn shorter_capsule_is_kept_while_it_still_reproduces() {
+    let folder = temp_dir("explore-smaller");
     let capsule = |bug| {
         let output = explore(&folder, &["--bug", bug, "--crashes", "0", "--format", "json"]);
         let result: Value = serde_json::from_slice(&output.stdout).unwrap();
         result["violations"][0]["capsule"].as_str().unwrap().to_owned()
     };
     let file = capsule("half-is-a-majority-of-votes");
-    let small = fs::read_to_string(&file).unwrap();
+    let shortest = fs::read_to_string(&file).unwrap();
     assert_ne!(capsule("votes-twice"), file);
-    assert_eq!(fs::read_to_string(&file).unwrap(), small);
-    fs::write(&file, small.replace("half-is-a-majority-of-votes", "reads-locally")).unwrap();
+    assert_eq!(fs::read_to_string(&file).unwrap(), shortest);
+    fs::write(&file, shortest.replace("half-is-a-majority-of-votes", "reads-locally")).unwrap();
     assert_eq!(capsule("votes-twice"), file);
 }

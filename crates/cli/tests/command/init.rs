@@ -1,7 +1,7 @@
-//! `init` writes a crate, and never over anything. That the crate works is tested in `crates/whitewater`, and with the
-//! packages by `make packages`.
+//! `init` creates a crate and never overwrites anything. The generated crate itself is tested in
+//! `crates/whitewater`, and against the packaged crates by `make packages`.
 
-use crate::common::{folder, process, stderr, stdout};
+use crate::common::{cli_command, stderr, stdout, temp_dir};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
@@ -9,24 +9,24 @@ use std::process::Output;
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 fn init(folder: &Path, args: &[&str]) -> Output {
-    process(&["init"]).args(args).current_dir(folder).output().expect("the command starts")
+    cli_command(&["init"]).args(args).current_dir(folder).output().expect("the command starts")
 }
 
-/// All files below a folder.
-fn files(folder: &Path) -> Vec<PathBuf> {
+/// Lists the files under `folder`, recursively.
+fn list_files(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).expect("the folder is there");
     let entries = entries.map(|entry| entry.expect("it can be read").path());
-    entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+    entries.flat_map(|path| if path.is_dir() { list_files(&path) } else { vec![path] }).collect()
 }
 
 #[test]
-fn init_writes_a_crate_of_this_name_and_ends_with_what_to_type() {
-    let folder = folder("init");
+fn init_creates_the_named_crate_and_prints_the_next_steps() {
+    let folder = temp_dir("init");
     let output = init(&folder, &["etcd-test"]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     assert!(stdout(&output).ends_with("\n\n  cd etcd-test\n  cargo test\n"), "{}", stdout(&output));
     let texts: Vec<String> =
-        files(&folder.join("etcd-test")).iter().map(|file| fs::read_to_string(file).unwrap()).collect();
+        list_files(&folder.join("etcd-test")).iter().map(|file| fs::read_to_string(file).unwrap()).collect();
     assert_eq!(texts.len(), 7);
     let read = |file: &str| fs::read_to_string(folder.join("etcd-test").join(file)).unwrap();
     assert!(read("whitewater.toml").contains("\nsystem = \"etcd-test\"\n"));
@@ -36,9 +36,9 @@ fn init_writes_a_crate_of_this_name_and_ends_with_what_to_type() {
 }
 
 #[test]
-fn init_takes_whitewater_from_where_it_is_told() {
-    let folder = folder("init-source");
-    let line = |name: &str, args: &[&str]| {
+fn init_uses_the_given_git_or_path_dependency() {
+    let folder = temp_dir("init-source");
+    let dependency_line = |name: &str, args: &[&str]| {
         let output = init(&folder, &[&[name], args].concat());
         assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
         let manifest = fs::read_to_string(folder.join(name).join("Cargo.toml")).unwrap();
@@ -46,17 +46,17 @@ fn init_takes_whitewater_from_where_it_is_told() {
     };
     let url = "https://example.com/whitewater";
     let git = format!("whitewater = {{ git = \"{url}\", features = [\"command\"] }}");
-    assert_eq!(line("git", &["--git", url]), git);
+    assert_eq!(dependency_line("git", &["--git", url]), git);
     let root = fs::canonicalize(ROOT).unwrap();
-    let by_root = line("root", &["--path", root.to_str().unwrap()]);
-    let by_crate = line("crate", &["--path", root.join("crates/whitewater").to_str().unwrap()]);
+    let by_root = dependency_line("root", &["--path", root.to_str().unwrap()]);
+    let by_crate = dependency_line("crate", &["--path", root.join("crates/whitewater").to_str().unwrap()]);
     assert_eq!(by_root, by_crate);
     assert!(by_root.contains(&format!("path = {:?}", root.join("crates/whitewater"))), "{by_root}");
 }
 
 #[test]
-fn init_changes_nothing_that_is_there_and_says_what_to_do() {
-    let folder = folder("init-refused");
+fn init_rejects_existing_or_invalid_names_and_writes_nothing() {
+    let folder = temp_dir("init-refused");
     fs::create_dir(folder.join("mine")).unwrap();
     fs::write(folder.join("file"), "").unwrap();
     for (args, code, message) in [
@@ -72,12 +72,12 @@ fn init_changes_nothing_that_is_there_and_says_what_to_do() {
         assert_eq!(output.status.code(), Some(code), "{args:?}");
         assert!(stderr(&output).contains(message), "{}", stderr(&output));
     }
-    assert_eq!(files(&folder), [folder.join("file")]);
+    assert_eq!(list_files(&folder), [folder.join("file")]);
 }
 
 #[test]
 #[cfg(target_os = "linux")]
-fn init_says_when_a_folder_cannot_be_written() {
+fn init_in_an_unwritable_folder_exits_with_74() {
     let output = init(Path::new("/proc"), &["mine"]);
     assert_eq!(output.status.code(), Some(74));
     assert!(stderr(&output).starts_with("error: cannot create the folder mine: "), "{}", stderr(&output));

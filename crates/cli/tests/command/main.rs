@@ -1,26 +1,26 @@
-//! The command from outside: what is typed, what comes out, how it ends.
+//! End-to-end tests of the `whitewater` command: arguments, output and exit codes.
 
 mod artefacts;
 mod bad_input;
+mod basics;
 mod campaigns;
 mod common;
 mod debug;
-mod exits;
+mod events_and_history;
+mod exit_codes;
 mod explore;
-mod export;
-mod exports;
-mod folders;
+mod export_formats;
 mod init;
 mod judge;
 mod memory;
 mod partitions;
-mod person;
 mod program;
 mod project;
 mod replay;
 mod samples;
+mod scenario_discovery;
 mod shrink;
 mod terminal;
-mod tools;
 mod usability;
+mod utility_commands;
 mod why;

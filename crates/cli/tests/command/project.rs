@@ -1,11 +1,11 @@
-//! The project file: how it is found and checked, and how it reaches each command.
+//! The project file: how it is found and validated, and how each command applies it.
 
-use crate::common::{folder_with, process, stderr, stdout};
+use crate::common::{cli_command, stderr, stdout, temp_dir_with};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const BRIEF: &str =
+const SHORT_SCENARIO: &str =
     r#"{ "version": 1, "name": "brief", "about": "A short run.", "nodes": 3, "run_for": "500ms" }"#;
 
 /// A program that logs its `start` events and panics at its first timer.
@@ -16,23 +16,23 @@ const PROGRAM: &str = r#"while read -r line; do case "$line" in
     *) echo '{}' ;;
 esac; done"#;
 
-const EXTERNAL: &str = "program = 'sh raft.sh'\n";
+const PROGRAM_TOML: &str = "program = 'sh raft.sh'\n";
 
 fn project(name: &str, toml: &str) -> PathBuf {
     let files = [
         ("whitewater.toml", toml),
         ("raft.sh", PROGRAM),
-        ("scenarios/brief.json", BRIEF),
+        ("scenarios/brief.json", SHORT_SCENARIO),
         (".git", ""),
         ("sub/file", ""),
     ];
-    folder_with(&format!("project-{name}"), &files)
+    temp_dir_with(&format!("project-{name}"), &files)
 }
 
 /// Runs a command line, checks its exit code, and returns standard error followed by standard output.
 #[track_caller]
 fn run(folder: &Path, line: &str, exit: i32) -> String {
-    let output = process(&[])
+    let output = cli_command(&[])
         .args(shlex::split(line).expect("valid quoting"))
         .current_dir(folder)
         .output()
@@ -47,8 +47,8 @@ fn assert_has(text: &str, parts: &[&str]) {
     parts.iter().for_each(|part| assert!(text.contains(part), "`{part}` is not in:\n{text}"));
 }
 
-/// The options of each node that the program started since the last call.
-fn options(folder: &Path) -> Vec<Value> {
+/// Returns the options of each node started since the last call, and clears the record.
+fn take_node_options(folder: &Path) -> Vec<Value> {
     let starts = fs::read_to_string(folder.join("starts")).expect("the program recorded its starts");
     fs::remove_file(folder.join("starts")).expect("the program recorded its starts");
     starts
@@ -58,12 +58,12 @@ fn options(folder: &Path) -> Vec<Value> {
 }
 
 /// The arguments of the last command that a report suggests.
-fn suggested(text: &str) -> &str {
+fn suggested_args(text: &str) -> &str {
     text.lines().rev().find_map(|line| line.trim().strip_prefix("whitewater ")).expect("a command is printed")
 }
 
 #[test]
-fn the_search_goes_up_to_the_root_of_the_repository() {
+fn project_file_lookup_stops_at_the_repository_root() {
     let sub = project("search", "system = 'noraft'").join("sub");
     assert_has(&run(&sub, "run brief", 0), &["Using ../whitewater.toml\n", "PASSED noraft"]);
     let line = "run ../scenarios";
@@ -76,9 +76,9 @@ fn the_search_goes_up_to_the_root_of_the_repository() {
 
 #[test]
 #[cfg(unix)]
-fn another_users_file_runs_only_on_request() {
+fn project_file_owned_by_another_user_needs_the_project_flag() {
     let folder = project("owner", "build = 'touch built'");
-    // Only root can give a file away.
+    // Only root can change a file's owner.
     if std::os::unix::fs::chown(folder.join("whitewater.toml"), Some(54_321), None).is_ok() {
         assert_has(&run(&folder, "run brief", 2), &["belongs to another user"]);
         assert!(!folder.join("built").exists());
@@ -88,16 +88,16 @@ fn another_users_file_runs_only_on_request() {
 }
 
 #[test]
-fn all_errors_are_reported_in_place_in_any_encoding() {
+fn project_file_errors_have_locations_in_any_encoding() {
     let toml = "progam = 'a'\n[options]\na = []\nb = { min = 2, max = 1 }\nc = -1\nbuild = 'make'\n\
                 [[waiver]]\nproperty = 'persist_before_sent'\nreason = 'r'\n\
                 [[waiver]]\nproperty = 'progress'\n\
                 [profile.ci]\nbudget = '5m'\n";
     let folder = project("errors", toml);
     let text = run(&folder, "check", 2);
-    let places: Vec<_> =
+    let locations: Vec<_> =
         text.lines().filter_map(|line| line.trim().strip_prefix("--> whitewater.toml:")).collect();
-    assert_eq!(places, ["1:1", "3:5", "4:5", "5:5", "6:1", "8:12", "10:1", "13:10"], "{text}");
+    assert_eq!(locations, ["1:1", "3:5", "4:5", "5:5", "6:1", "8:12", "10:1", "13:10"], "{text}");
     assert_has(
         &text,
         &["mean `program`?", "mean `persist_before_send`?", "missing key `reason`", "move `build`"],
@@ -110,7 +110,7 @@ fn all_errors_are_reported_in_place_in_any_encoding() {
 }
 
 #[test]
-fn a_file_that_cannot_work_is_refused() {
+fn invalid_project_file_exits_with_2_and_a_hint() {
     for (toml, message) in [
         ("program = “a”", "typographic quotes"),
         ("program = 'make && ./a'", "does not run in a shell"),
@@ -128,7 +128,7 @@ fn a_file_that_cannot_work_is_refused() {
 
 #[test]
 fn options_reach_the_program_in_every_command() {
-    let folder = project("options", &format!("{EXTERNAL}options.patience = 7"));
+    let folder = project("options", &format!("{PROGRAM_TOML}options.patience = 7"));
     let commands = [
         ("run brief", 1),
         ("fuzz brief --seed 1 --no-shrink", 1),
@@ -140,21 +140,22 @@ fn options_reach_the_program_in_every_command() {
     ];
     for (line, exit) in commands {
         run(&folder.join("sub"), line, exit);
-        assert!(options(&folder).iter().all(|options| options["patience"] == 7), "{line}");
+        assert!(take_node_options(&folder).iter().all(|options| options["patience"] == 7), "{line}");
     }
     run(&folder, "run brief --set system.program.patience=9", 1);
-    assert_eq!(options(&folder)[0], json!({ "patience": 9 }));
-    let own = BRIEF.replace("\"nodes\"", r#""system": { "program": { "patience": 3 } }, "nodes""#);
-    fs::write(folder.join("own.json"), own).unwrap();
+    assert_eq!(take_node_options(&folder)[0], json!({ "patience": 9 }));
+    let scenario =
+        SHORT_SCENARIO.replace("\"nodes\"", r#""system": { "program": { "patience": 3 } }, "nodes""#);
+    fs::write(folder.join("own.json"), scenario).unwrap();
     run(&folder, "run own.json", 1);
-    assert_eq!(options(&folder)[0], json!({ "patience": 3 }));
+    assert_eq!(take_node_options(&folder)[0], json!({ "patience": 3 }));
 }
 
 #[test]
-fn ranges_and_the_options_of_built_in_campaigns_are_drawn() {
-    let folder = project("drawn", &format!("{EXTERNAL}options.patience = {{ min = 4, max = 5 }}"));
+fn option_ranges_and_campaign_options_are_randomized_per_seed() {
+    let folder = project("drawn", &format!("{PROGRAM_TOML}options.patience = {{ min = 4, max = 5 }}"));
     run(&folder, "run campaign/default --seeds 12 -j1", 1);
-    let drawn = options(&folder);
+    let drawn = take_node_options(&folder);
     for (name, value) in
         [("patience", 4), ("patience", 5), ("entries_per_append", 1), ("entries_per_append", 8)]
     {
@@ -192,22 +193,22 @@ fn ordered_writes_is_suggested_and_stops_the_reordering_of_writes() {
 
 #[test]
 fn printed_commands_are_short_and_a_capsule_keeps_its_options() {
-    let folder = project("capsule", &format!("{EXTERNAL}options.patience = 7"));
+    let folder = project("capsule", &format!("{PROGRAM_TOML}options.patience = 7"));
     let sub = folder.join("sub");
     let text = run(&sub, "fuzz brief --seed 1 --no-shrink", 1);
     assert_has(&text, &["FAILED program `sh raft.sh`", "whitewater replay ../reports/failures/"]);
     fs::write(
         folder.join("whitewater.toml"),
-        format!("{EXTERNAL}options.patience = 8\nassume.ordered_links = true"),
+        format!("{PROGRAM_TOML}options.patience = 8\nassume.ordered_links = true"),
     )
     .unwrap();
-    run(&sub, suggested(&text), 1);
-    assert!(options(&folder).iter().all(|options| options["patience"] == 7));
+    run(&sub, suggested_args(&text), 1);
+    assert!(take_node_options(&folder).iter().all(|options| options["patience"] == 7));
 }
 
 #[test]
 fn merged_shards_keep_the_program_and_the_project_flag() {
-    let folder = project("merge", EXTERNAL);
+    let folder = project("merge", PROGRAM_TOML);
     fs::rename(folder.join("whitewater.toml"), folder.join("my file.toml")).unwrap();
     for flags in ["one", "shards/1 --shard 1/2", "shards/2 --shard 2/2"] {
         run(
@@ -218,7 +219,7 @@ fn merged_shards_keep_the_program_and_the_project_flag() {
     }
     let text = run(&folder, "merge shards", 1);
     assert_has(&text, &["FAILED program `sh raft.sh`", "whitewater --project 'my file.toml' replay"]);
-    run(&folder, suggested(&text), 1);
+    run(&folder, suggested_args(&text), 1);
     let summary = |root: &str| fs::read_to_string(folder.join(root).join("latest/summary.json")).unwrap();
     assert_eq!(summary("reports"), summary("one"));
 }
@@ -226,10 +227,10 @@ fn merged_shards_keep_the_program_and_the_project_flag() {
 #[test]
 fn commands_that_do_not_run_the_projects_system_neither_build_nor_start_it() {
     let waiver = "[[waiver]]\nproperty = 'persist_before_send'\nreason = 'Only for my Raft.'";
-    let folder = project("unused", &format!("{EXTERNAL}build = 'touch built'\n{waiver}"));
+    let folder = project("unused", &format!("{PROGRAM_TOML}build = 'touch built'\n{waiver}"));
     let text = run(&folder, "fuzz brief --seed 1 --no-shrink --bug forgets-vote", 1);
     assert_has(&text, &["note: not using whitewater.toml", "FAILED built-in Raft"]);
-    run(&folder, suggested(&text), 1);
+    run(&folder, suggested_args(&text), 1);
     run(&folder, "test -k small --budget 1 --no-shrink --bug forgets-vote", 1);
     assert!(folder.join("reports/regressions").exists() && !folder.join("whitewater-regressions").exists());
     run(&folder, "merge reports/latest --report-dir merged", 1);
@@ -242,7 +243,7 @@ fn commands_that_do_not_run_the_projects_system_neither_build_nor_start_it() {
 }
 
 #[test]
-fn a_failed_build_or_an_invalid_file_leaves_no_earlier_pass() {
+fn failed_build_or_invalid_file_invalidates_the_passing_report() {
     for (toml, message) in
         [("build = 'echo broken && false'", "the build failed"), ("bild = 1", "unknown key")]
     {
@@ -277,17 +278,18 @@ fn the_lines_of_a_build_form_one_script() {
 }
 
 #[test]
-fn a_project_file_in_a_subfolder_is_named_beside_the_result() {
-    let files = [(".git", ""), ("services/my raft/whitewater.toml", EXTERNAL), ("brief.json", BRIEF)];
-    let folder = folder_with("project-below", &files);
+fn unused_project_file_in_a_subfolder_causes_a_warning() {
+    let files =
+        [(".git", ""), ("services/my raft/whitewater.toml", PROGRAM_TOML), ("brief.json", SHORT_SCENARIO)];
+    let folder = temp_dir_with("project-below", &files);
     let file = format!("'{}'", Path::new("services").join("my raft").join("whitewater.toml").display());
     let text = run(&folder, "test -q -k reads --budget 1", 0);
     assert_has(text.lines().nth_back(1).unwrap(), &["not tested: ", &format!("--project {file}")]);
     assert_has(&fs::read_to_string(folder.join("reports/latest/junit.xml")).unwrap(), &["my raft"]);
     for line in ["test -q -k reads --budget 1", "fuzz brief.json --seed 1", "run brief.json"] {
         assert_has(&run(&folder, line, 0), &[&format!("warning: {file} is NOT USED")]);
-        for choice in ["--no-project", "--system noraft"] {
-            assert!(!run(&folder, &format!("{line} {choice}"), 0).contains("my raft"), "{line} {choice}");
+        for flag in ["--no-project", "--system noraft"] {
+            assert!(!run(&folder, &format!("{line} {flag}"), 0).contains("my raft"), "{line} {flag}");
         }
     }
     run(&folder, "test --project whitewater.toml", 2);
@@ -295,21 +297,21 @@ fn a_project_file_in_a_subfolder_is_named_beside_the_result() {
 
 #[cfg(unix)]
 #[test]
-fn a_full_disk_leaves_no_earlier_pass() {
+fn full_disk_removes_the_previous_passing_report() {
     let folder = project("full-disk", "");
     run(&folder, "fuzz brief --seed 1 --report-dir shard", 0);
     for line in ["fuzz brief --seed 1", "test -k reads --budget 1", "merge shard"] {
         for format in ["json", "junit"] {
             let line = format!("{line} --format {format} -o result");
             run(&folder, &line, 0);
-            let output = crate::common::limited("-f 0", &Vec::from_iter(line.split(' ')))
+            let output = crate::common::with_ulimit("-f 0", &Vec::from_iter(line.split(' ')))
                 .current_dir(&folder)
                 .output()
                 .unwrap();
             assert_eq!(output.status.code(), Some(74), "{line}: {output:?}");
-            let sheets =
+            let summaries =
                 ["summary.json", "summary.md", "junit.xml"].map(|name| format!("reports/latest/{name}"));
-            for file in sheets.iter().map(String::as_str).chain(["result"]) {
+            for file in summaries.iter().map(String::as_str).chain(["result"]) {
                 assert!(!folder.join(file).exists(), "{line}: {file}");
             }
         }
@@ -318,7 +320,7 @@ fn a_full_disk_leaves_no_earlier_pass() {
 
 #[test]
 fn a_skeleton_extends_an_existing_gitignore() {
-    let folder = folder_with("project-new", &[("mine/.gitignore", "__pycache__\r\n*.log")]);
+    let folder = temp_dir_with("project-new", &[("mine/.gitignore", "__pycache__\r\n*.log")]);
     run(&folder, "new mine --language python", 0);
     let read = |file: &str| fs::read_to_string(folder.join("mine").join(file)).unwrap();
     assert_eq!(read(".gitignore"), "__pycache__\r\n*.log\r\n/reports\r\n");
@@ -336,7 +338,7 @@ fn the_examples_in_the_manual_are_valid() {
 }
 
 #[test]
-fn run_repeats_a_run_of_test() {
+fn run_command_reproduces_a_run_from_the_test_command() {
     let folder = project("same-run", "options.entries_per_append = [3, 5]\nassume.ordered_links = true");
     let digest = |line: &str| {
         run(&folder, &format!("{line} --format json -o result"), 0);
@@ -353,7 +355,7 @@ fn run_repeats_a_run_of_test() {
 
 #[test]
 fn merge_refuses_shards_of_an_older_program() {
-    let folder = project("stale", EXTERNAL);
+    let folder = project("stale", PROGRAM_TOML);
     for shard in 1..=2 {
         run(
             &folder,
@@ -369,12 +371,12 @@ fn merge_refuses_shards_of_an_older_program() {
 
 #[test]
 fn neither_known_failures_nor_a_capsule_make_a_broken_program_pass() {
-    let folder = project("all-known", &format!("{EXTERNAL}regressions = 'kept'"));
+    let folder = project("all-known", &format!("{PROGRAM_TOML}regressions = 'kept'"));
     let line = "test -k brief --budget 1 --no-shrink";
     let text = run(&folder, line, 1);
     assert_has(&text, &["no regression tests in kept"]);
     let entry: Vec<&str> = text.lines().skip_while(|line| !line.contains("[[known")).take(4).collect();
-    fs::write(folder.join("whitewater.toml"), EXTERNAL.to_owned() + &entry.join("\n")).unwrap();
+    fs::write(folder.join("whitewater.toml"), PROGRAM_TOML.to_owned() + &entry.join("\n")).unwrap();
     assert_has(&run(&folder, line, 3), &["a known failure ended every run", "KNOWN: panicked"]);
     fs::rename(folder.join("kept"), folder.join("scenarios/kept")).unwrap();
     assert_has(&run(&folder, line, 2), &["is a capsule; move it"]);

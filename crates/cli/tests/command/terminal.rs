@@ -1,7 +1,8 @@
-//! Progress, pipes and signals: what goes to which stream, and what happens when one of them fails.
+//! Progress output, pipes and signals: what goes to each stream, and how write errors are handled.
 
 use crate::common::{
-    CALM, SCENARIOS, cpu_limited, folder, folder_with, process, stderr, stdout, text, whitewater,
+    CALM_JSON, SCENARIOS, cli_command, cpu_limited, path_str, stderr, stdout, temp_dir, temp_dir_with,
+    whitewater,
 };
 use serde_json::Value;
 use std::fs::{self, File};
@@ -10,23 +11,25 @@ use std::process::{Child, Command as Process, Stdio};
 use std::thread;
 use std::time::Duration;
 
-const ENDLESS: [&str; 2] = ["--seeds", "0..0xffffffffffffffff"];
+const ALL_SEEDS: [&str; 2] = ["--seeds", "0..0xffffffffffffffff"];
 
 fn interrupt(child: &Child) {
-    let sent = Process::new("kill").args(["-INT", &child.id().to_string()]).status().expect("kill starts");
-    assert!(sent.success());
+    let kill_status =
+        Process::new("kill").args(["-INT", &child.id().to_string()]).status().expect("kill starts");
+    assert!(kill_status.success());
 }
 
 #[cfg(unix)]
 #[test]
-fn plain_progress_is_lines_without_control_characters() {
-    for form in ["plain", "bar"] {
-        let folder = folder_with(&format!("progress-{form}"), &[("calm.json", CALM)]);
-        let mut child = process(&["run", text(&folder), "--progress", form, "-q", ENDLESS[0], ENDLESS[1]])
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+fn piped_progress_has_no_control_characters() {
+    for style in ["plain", "bar"] {
+        let folder = temp_dir_with(&format!("progress-{style}"), &[("calm.json", CALM_JSON)]);
+        let mut child =
+            cli_command(&["run", path_str(&folder), "--progress", style, "-q", ALL_SEEDS[0], ALL_SEEDS[1]])
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()
+                .unwrap();
         let mut line = String::new();
         BufReader::new(child.stderr.take().unwrap()).read_line(&mut line).unwrap();
         interrupt(&child);
@@ -37,42 +40,44 @@ fn plain_progress_is_lines_without_control_characters() {
 }
 
 #[test]
-fn nothing_is_said_of_progress_when_nobody_wants_it() {
-    let folder = folder_with("progress-none", &[("calm.json", CALM)]);
-    let run = |more: &[&str]| stderr(&whitewater(&[&["run", text(&folder), "--seeds", "3"], more].concat()));
+fn quiet_or_progress_none_prints_no_progress() {
+    let folder = temp_dir_with("progress-none", &[("calm.json", CALM_JSON)]);
+    let run =
+        |extra: &[&str]| stderr(&whitewater(&[&["run", path_str(&folder), "--seeds", "3"], extra].concat()));
     assert_eq!(run(&["-q"]), "");
-    let first = format!("Testing built-in Raft on {}, seeds 1..3\n", text(&folder.join("calm.json")));
-    assert_eq!(run(&["--progress", "none"]), first);
+    let banner = format!("Testing built-in Raft on {}, seeds 1..3\n", path_str(&folder.join("calm.json")));
+    assert_eq!(run(&["--progress", "none"]), banner);
 }
 
 #[cfg(unix)]
 #[test]
-fn ctrl_c_leaves_a_whole_file_with_what_there_is() {
-    let folder = folder_with("interrupted-file", &[("calm.json", CALM)]);
+fn sigint_writes_a_valid_output_file_with_partial_results() {
+    let folder = temp_dir_with("interrupted-file", &[("calm.json", CALM_JSON)]);
     let out = folder.join("out.ndjson");
-    let args = ["run", text(&folder), "--format", "ndjson", "-o", text(&out), ENDLESS[0], ENDLESS[1]];
-    let mut child = process(&args).stderr(Stdio::piped()).spawn().unwrap();
-    let mut first = String::new();
-    BufReader::new(child.stderr.take().unwrap()).read_line(&mut first).unwrap();
+    let args =
+        ["run", path_str(&folder), "--format", "ndjson", "-o", path_str(&out), ALL_SEEDS[0], ALL_SEEDS[1]];
+    let mut child = cli_command(&args).stderr(Stdio::piped()).spawn().unwrap();
+    let mut first_line = String::new();
+    BufReader::new(child.stderr.take().unwrap()).read_line(&mut first_line).unwrap();
     assert!(!out.exists(), "a file has its name when it is whole");
     interrupt(&child);
     assert_eq!(child.wait().unwrap().code(), Some(130));
     let text = fs::read_to_string(out).unwrap();
-    let last: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
-    assert_eq!((&last["exit"], &last["summary"]["unfinished"]), (&130.into(), &1.into()));
+    let summary: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
+    assert_eq!((&summary["exit"], &summary["summary"]["unfinished"]), (&130.into(), &1.into()));
 }
 
 #[cfg(unix)]
 #[test]
-fn a_process_that_is_asked_to_end_leaves_what_there_is_and_no_part_of_a_file() {
-    let folder = folder_with("terminated", &[("calm.json", CALM)]);
+fn sigterm_writes_partial_results_and_leaves_no_temp_file() {
+    let folder = temp_dir_with("terminated", &[("calm.json", CALM_JSON)]);
     let out = folder.join("out");
-    let args = ["run", text(&folder), "-o", text(&out), ENDLESS[0], ENDLESS[1]];
-    let mut child = process(&args).stderr(Stdio::piped()).spawn().unwrap();
+    let args = ["run", path_str(&folder), "-o", path_str(&out), ALL_SEEDS[0], ALL_SEEDS[1]];
+    let mut child = cli_command(&args).stderr(Stdio::piped()).spawn().unwrap();
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut String::new()).unwrap();
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 1, "nothing is there before the end");
-    let sent = Process::new("kill").arg(child.id().to_string()).status().unwrap();
-    assert!(sent.success());
+    let kill_status = Process::new("kill").arg(child.id().to_string()).status().unwrap();
+    assert!(kill_status.success());
     assert_eq!(child.wait().unwrap().code(), Some(130));
     let report = fs::read_to_string(&out).unwrap();
     assert!(report.starts_with("PART calm ") && report.contains(" runs finished\nINTERRUPTED "), "{report}");
@@ -93,13 +98,14 @@ fn is_simulating(child: &Child) -> bool {
 
 #[cfg(unix)]
 #[test]
-fn ctrl_c_does_not_wait_for_a_run_that_takes_hours() {
-    let folder = folder_with("hours", &[("hours.json", &CALM.replace("\"3s\"", "\"1440m\""))]);
+fn sigint_cancels_a_long_run_in_progress() {
+    let folder = temp_dir_with("hours", &[("hours.json", &CALM_JSON.replace("\"3s\"", "\"1440m\""))]);
     let (file, reports) = (folder.join("hours.json"), folder.join("reports"));
-    let fuzz = ["fuzz", text(&file), "--report-dir", text(&reports), "--no-shrink", "--progress", "plain"];
-    let run = ["run", text(&file), "--progress", "plain"];
-    for (args, last) in
-        [(&run[..], "did not finish\n"), (&fuzz[..], "did not finish\n"), (&["why", text(&file)], "")]
+    let fuzz =
+        ["fuzz", path_str(&file), "--report-dir", path_str(&reports), "--no-shrink", "--progress", "plain"];
+    let run = ["run", path_str(&file), "--progress", "plain"];
+    for (args, suffix) in
+        [(&run[..], "did not finish\n"), (&fuzz[..], "did not finish\n"), (&["why", path_str(&file)], "")]
     {
         // A command that keeps simulating after the signal is killed at the CPU limit.
         let mut child = cpu_limited(5, args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -110,15 +116,15 @@ fn ctrl_c_does_not_wait_for_a_run_that_takes_hours() {
         interrupt(&child);
         let output = child.wait_with_output().unwrap();
         assert_eq!(output.status.code(), Some(130), "{args:?}: {}", output.status);
-        assert!(stdout(&output).ends_with(last), "{}", stdout(&output));
+        assert!(stdout(&output).ends_with(suffix), "{}", stdout(&output));
     }
 }
 
 #[cfg(unix)]
 #[test]
-fn a_link_is_written_through_and_a_dash_is_standard_output() {
+fn output_path_follows_symlinks_and_dash_means_stdout() {
     use std::os::unix::fs::symlink;
-    let folder = folder_with("links", &[("real/old", "old")]);
+    let folder = temp_dir_with("links", &[("real/old", "old")]);
     symlink("real/old", folder.join("old")).unwrap();
     symlink("new-again", folder.join("new")).unwrap();
     symlink("real/new", folder.join("new-again")).unwrap();
@@ -127,76 +133,76 @@ fn a_link_is_written_through_and_a_dash_is_standard_output() {
     let markers = stdout(&list("-"));
     assert!(markers.contains("truncated"), "{markers}");
     for name in ["old", "new"] {
-        assert_eq!(list(text(&folder.join(name))).status.code(), Some(0));
+        assert_eq!(list(path_str(&folder.join(name))).status.code(), Some(0));
         assert!(folder.join(name).is_symlink());
         assert_eq!(fs::read_to_string(folder.join("real").join(name)).unwrap(), markers);
     }
     assert_eq!(fs::read_dir(folder.join("real")).unwrap().count(), 2);
-    assert_eq!(list(text(&folder.join("loop"))).status.code(), Some(74));
+    assert_eq!(list(path_str(&folder.join("loop"))).status.code(), Some(74));
 }
 
 #[cfg(unix)]
 #[test]
-fn what_is_no_regular_file_is_written_to_as_it_is() {
+fn output_to_a_fifo_or_device_is_written_directly() {
     use std::os::unix::fs::FileTypeExt;
-    let folder = folder("pipe-out");
+    let folder = temp_dir("pipe-out");
     let pipe = folder.join("pipe");
     assert!(Process::new("mkfifo").arg(&pipe).status().unwrap().success());
     let reader = Process::new("cat").arg(&pipe).stdout(Stdio::piped()).spawn().unwrap();
-    assert_eq!(whitewater(&["list", "markers", "-o", text(&pipe)]).status.code(), Some(0));
+    assert_eq!(whitewater(&["list", "markers", "-o", path_str(&pipe)]).status.code(), Some(0));
     assert!(String::from_utf8(reader.wait_with_output().unwrap().stdout).unwrap().contains("truncated"));
     assert!(fs::metadata(&pipe).unwrap().file_type().is_fifo());
     assert_eq!(whitewater(&["list", "markers", "-o", "/dev/null"]).status.code(), Some(0));
 }
 
 #[test]
-fn a_scenario_that_is_read_is_not_written_over() {
-    let folder = folder_with("spared", &[("a/calm.json", CALM)]);
+fn output_never_overwrites_an_input_scenario() {
+    let folder = temp_dir_with("spared", &[("a/calm.json", CALM_JSON)]);
     let file = folder.join("a/calm.json");
-    let same = folder.join("a/../a/calm.json");
+    let alias = folder.join("a/../a/calm.json");
     for args in [&["run"][..], &["check"], &["list", "scenarios"]] {
         for scenario in [&file, &folder] {
-            let output = whitewater(&[args, &[text(scenario), "-o", text(&same)]].concat());
+            let output = whitewater(&[args, &[path_str(scenario), "-o", path_str(&alias)]].concat());
             assert_eq!((output.status.code(), stdout(&output).as_str()), (Some(2), ""), "{args:?}");
             assert!(stderr(&output).contains("it is an input of this command"), "{}", stderr(&output));
         }
     }
-    assert_eq!(fs::read_to_string(&file).unwrap(), CALM);
+    assert_eq!(fs::read_to_string(&file).unwrap(), CALM_JSON);
 }
 
 #[cfg(target_os = "linux")]
 #[test]
-fn a_full_disk_is_74_for_every_command() {
-    let full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
-    let folder = folder_with("full-disk", &[("calm.json", CALM)]);
+fn full_disk_exits_with_74_for_every_command() {
+    let dev_full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
+    let folder = temp_dir_with("full-disk", &[("calm.json", CALM_JSON)]);
     for args in [
-        &["check", text(&folder)][..],
+        &["check", path_str(&folder)][..],
         &["list", "faults", "--format", "json"],
         &["schema"],
         &["completions", "bash"],
-        &["run", text(&folder), "--format", "ndjson"],
+        &["run", path_str(&folder), "--format", "ndjson"],
     ] {
-        let output = process(args).stdout(full()).output().unwrap();
+        let output = cli_command(args).stdout(dev_full()).output().unwrap();
         assert_eq!(output.status.code(), Some(74), "{args:?}");
-        let said = stderr(&output);
-        assert_eq!(said.lines().count(), 1, "{args:?}: {said}");
-        assert!(said.starts_with("error: cannot write standard output: "), "{said}");
+        let errors = stderr(&output);
+        assert_eq!(errors.lines().count(), 1, "{args:?}: {errors}");
+        assert!(errors.starts_with("error: cannot write standard output: "), "{errors}");
     }
 }
 
 #[cfg(target_os = "linux")]
 #[test]
-fn a_place_that_cannot_be_written_to_is_one_clear_error() {
-    let folder = folder_with("unwritable", &[("calm.json", CALM)]);
+fn unwritable_output_path_exits_with_74_and_a_one_line_error() {
+    let folder = temp_dir_with("unwritable", &[("calm.json", CALM_JSON)]);
     let file = folder.join("calm.json");
-    let below = file.join("out");
-    for out in ["/no/such/folder/out", "/proc/out", text(&folder), text(&below)] {
+    let under_file = file.join("out");
+    for out in ["/no/such/folder/out", "/proc/out", path_str(&folder), path_str(&under_file)] {
         for command in ["run", "check"] {
-            let output = whitewater(&[command, text(&file), "-o", out]);
+            let output = whitewater(&[command, path_str(&file), "-o", out]);
             assert_eq!((output.status.code(), stdout(&output).as_str()), (Some(74), ""), "{command} {out}");
-            let said = stderr(&output);
-            assert!(said.starts_with(&format!("error: cannot write {out}: ")), "{said}");
-            assert_eq!(said.lines().count(), 1, "{said}");
+            let errors = stderr(&output);
+            assert!(errors.starts_with(&format!("error: cannot write {out}: ")), "{errors}");
+            assert_eq!(errors.lines().count(), 1, "{errors}");
         }
         assert_eq!(whitewater(&["schema", "-o", out]).status.code(), Some(74), "{out}");
     }
@@ -204,56 +210,56 @@ fn a_place_that_cannot_be_written_to_is_one_clear_error() {
 }
 
 #[test]
-fn a_reader_who_goes_away_ends_any_command_in_peace() {
+fn closed_stdout_pipe_exits_with_0_for_every_command() {
     for args in [&["list", "faults"][..], &["check", SCENARIOS], &["schema"], &["completions", "zsh"]] {
-        let mut child = process(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child = cli_command(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         drop(child.stdout.take());
-        let mut said = String::new();
-        child.stderr.take().unwrap().read_to_string(&mut said).unwrap();
-        assert_eq!((child.wait().unwrap().code(), said.as_str()), (Some(0), ""), "{args:?}");
+        let mut errors = String::new();
+        child.stderr.take().unwrap().read_to_string(&mut errors).unwrap();
+        assert_eq!((child.wait().unwrap().code(), errors.as_str()), (Some(0), ""), "{args:?}");
     }
 }
 
 #[test]
-fn a_file_is_without_colour_unless_it_is_asked_for() {
-    let folder = folder_with("colour-file", &[("calm.json", CALM)]);
+fn output_file_has_no_colour_unless_forced() {
+    let folder = temp_dir_with("colour-file", &[("calm.json", CALM_JSON)]);
     let out = folder.join("out");
-    let colourful = |more: &[&str]| {
-        let output = whitewater(&[&["check", text(&folder), "-o", text(&out)], more].concat());
+    let has_colour = |extra: &[&str]| {
+        let output = whitewater(&[&["check", path_str(&folder), "-o", path_str(&out)], extra].concat());
         assert_eq!(output.status.code(), Some(0));
         fs::read(&out).unwrap().contains(&0x1b)
     };
-    assert!(!colourful(&[]));
-    assert!(colourful(&["--color", "always"]));
+    assert!(!has_colour(&[]));
+    assert!(has_colour(&["--color", "always"]));
 }
 
 #[test]
-fn a_file_that_is_there_is_replaced_as_a_whole() {
-    let folder = folder("replaced");
+fn existing_output_file_is_fully_replaced() {
+    let folder = temp_dir("replaced");
     let out = folder.join("out");
     fs::write(&out, "old ".repeat(100_000)).unwrap();
-    assert_eq!(whitewater(&["list", "markers", "-o", text(&out)]).status.code(), Some(0));
+    assert_eq!(whitewater(&["list", "markers", "-o", path_str(&out)]).status.code(), Some(0));
     assert!(fs::read_to_string(&out).unwrap().lines().all(|line| !line.contains("old old")));
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
 }
 
-/// What the command writes to a terminal of this type and 80 columns, which `script` provides. Its input is empty, which
-/// only a `dumb` terminal passes on for certain.
+/// Runs the command under `script`, in an 80-column terminal of type `term`, and returns its output.
+/// Stdin is empty, which is passed on reliably only for a `dumb` terminal.
 #[cfg(target_os = "linux")]
-pub(crate) fn on_a_terminal(kind: &str, args: &[&str]) -> String {
+pub(crate) fn run_in_terminal(term: &str, args: &[&str]) -> String {
     let line = format!(
         "stty rows 24 cols 80; timeout --foreground 60 {} {}",
         env!("CARGO_BIN_EXE_whitewater"),
         args.join(" ")
     );
     let mut script = Process::new("script");
-    script.args(["-qec", &line, "/dev/null"]).stdin(Stdio::null()).env("NO_COLOR", "1").env("TERM", kind);
+    script.args(["-qec", &line, "/dev/null"]).stdin(Stdio::null()).env("NO_COLOR", "1").env("TERM", term);
     stdout(&script.output().expect("`script` starts")).replace('\r', "")
 }
 
 #[cfg(target_os = "linux")]
 #[test]
-fn lines_fit_a_terminal_and_stay_whole_in_a_pipe() {
+fn long_lines_are_fitted_to_a_terminal_but_not_in_a_pipe() {
     let partition = format!("{SCENARIOS}/partition");
     let figure_8 = format!("{SCENARIOS}/paper/figure-8.json");
     // Explanations wrap at 80 columns in a pipe too.
@@ -267,12 +273,12 @@ fn lines_fit_a_terminal_and_stay_whole_in_a_pipe() {
         (&["list", "bugs"], true),
         (&["list", "scenarios", &partition], true),
     ] {
-        let is_for_pasting =
+        let is_copyable =
             |line: &str| line.starts_with("  whitewater run ") || line.starts_with("  cause = ");
-        let fits = |line: &&str| line.chars().count() <= 80 || is_for_pasting(line);
-        let shown = on_a_terminal("xterm", &[args, &["2>/dev/null"]].concat());
-        assert!(shown.lines().count() > 4, "{args:?}: {shown}");
-        assert_eq!(shown.lines().find(|line| !fits(line)), None, "{args:?}");
+        let fits = |line: &&str| line.chars().count() <= 80 || is_copyable(line);
+        let printed = run_in_terminal("xterm", &[args, &["2>/dev/null"]].concat());
+        assert!(printed.lines().count() > 4, "{args:?}: {printed}");
+        assert_eq!(printed.lines().find(|line| !fits(line)), None, "{args:?}");
         let piped = stdout(&whitewater(args));
         assert_eq!(piped.lines().any(|line| !fits(&line)), has_long_lines, "{args:?}: {piped}");
     }
@@ -280,13 +286,13 @@ fn lines_fit_a_terminal_and_stay_whole_in_a_pipe() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn the_bar_keeps_its_estimate_on_a_narrow_terminal() {
-    let folder = folder_with("narrow-bar", &[("calm.json", CALM)]);
+fn progress_bar_shows_the_eta_on_a_narrow_terminal() {
+    let folder = temp_dir_with("narrow-bar", &[("calm.json", CALM_JSON)]);
     let reports = folder.join("reports");
-    let fuzz = ["fuzz", text(&folder), "--for", "2s", "--no-shrink", "--report-dir", text(&reports)];
-    let run = ["run", text(&folder), "--seeds", "3000"];
+    let fuzz = ["fuzz", path_str(&folder), "--for", "2s", "--no-shrink", "--report-dir", path_str(&reports)];
+    let run = ["run", path_str(&folder), "--seeds", "3000"];
     for args in [&run[..], &fuzz] {
-        let shown = on_a_terminal("xterm", args);
-        assert!(shown.contains(" runs, eta "), "{args:?}: {shown}");
+        let printed = run_in_terminal("xterm", args);
+        assert!(printed.contains(" runs, eta "), "{args:?}: {printed}");
     }
 }

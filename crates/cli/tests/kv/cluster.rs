@@ -1,12 +1,13 @@
-//! Nodes of the example, each in its own process on loopback.
+//! A cluster of the key-value example, with one process per node on loopback.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::process::{Child, Command, Stdio};
 
 use crate::kv::client::Client;
 
-/// The environment variable that makes this program the example, and names its storage.
-pub(crate) const STORAGE: &str = "KV_STORAGE";
+/// If this environment variable is set, the test binary runs as the example. Its value selects the
+/// storage.
+pub(crate) const STORAGE_ENV: &str = "KV_STORAGE";
 
 pub(crate) struct Cluster {
     storage: &'static str,
@@ -18,10 +19,10 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts the first three nodes.
     pub(crate) fn start(storage: &'static str) -> Self {
-        // These ports are below those that systems assign to outgoing connections, so they stay free during a restart.
-        let first = 10_000 + std::process::id() as u16 % 2_000 * 10;
-        let free = (first..32_000).map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
-        let addresses = free.filter(|address| TcpListener::bind(address).is_ok()).take(4).collect();
+        // These ports are below the ephemeral range, so they stay free during a restart.
+        let first_port = 10_000 + std::process::id() as u16 % 2_000 * 10;
+        let candidates = (first_port..32_000).map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+        let addresses = candidates.filter(|address| TcpListener::bind(address).is_ok()).take(4).collect();
         let folder =
             tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("the target folder is writable");
         let mut cluster = Self { storage, addresses, processes: Default::default(), folder };
@@ -30,14 +31,14 @@ impl Cluster {
     }
 
     pub(crate) fn client(&self) -> Client {
-        Client { addresses: self.addresses.clone(), next: 0 }
+        Client { addresses: self.addresses.clone(), next_node: 0 }
     }
 
-    /// The example's command with these arguments.
+    /// Builds a command that runs the example with `arguments`.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
         let mut command = Command::new(std::env::current_exe().expect("this program has a path"));
-        command.env(STORAGE, self.storage).args(arguments).arg("--data").arg(self.folder.path());
+        command.env(STORAGE_ENV, self.storage).args(arguments).arg("--data").arg(self.folder.path());
         command.args([
             "--addresses",
             &addresses.join(","),

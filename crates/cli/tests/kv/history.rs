@@ -13,8 +13,8 @@ use crate::kv::wire::Request;
 
 #[derive(Default)]
 pub(crate) struct History {
-    /// Orders all invocations and completions, so that no clock is needed.
-    order: AtomicU64,
+    /// A logical clock that orders all invocations and completions.
+    clock: AtomicU64,
     operations: Mutex<Vec<Value>>,
     /// The number of acknowledged writes.
     pub(crate) writes: AtomicU64,
@@ -24,11 +24,11 @@ impl History {
     /// Returns true if the write was acknowledged. Otherwise it is recorded with an unknown outcome.
     pub(crate) fn put(&self, client: &mut Client, key: &str, value: &str) -> bool {
         let mut operation =
-            json!({"operation": "put", "key": key, "value": value, "invoked_order": self.next()});
+            json!({"operation": "put", "key": key, "value": value, "invoked_order": self.next_timestamp()});
         let is_acknowledged =
             client.call(&Request::Put(Put { key: key.into(), value: value.into() })).is_ok();
         if is_acknowledged {
-            operation["answered_order"] = self.next().into();
+            operation["answered_order"] = self.next_timestamp().into();
             self.writes.fetch_add(1, Ordering::SeqCst);
         }
         self.record(operation);
@@ -36,9 +36,9 @@ impl History {
     }
 
     pub(crate) fn get(&self, client: &mut Client, key: &str) -> Result<Option<String>, String> {
-        let invoked = self.next();
+        let invoked = self.next_timestamp();
         let result = client.call(&Request::Get(key.into()))?;
-        self.record(json!({"operation": "get", "key": key, "result": result, "invoked_order": invoked, "answered_order": self.next()}));
+        self.record(json!({"operation": "get", "key": key, "result": result, "invoked_order": invoked, "answered_order": self.next_timestamp()}));
         Ok(result)
     }
 
@@ -55,8 +55,8 @@ impl History {
             .expect("the command is built")
     }
 
-    fn next(&self) -> u64 {
-        self.order.fetch_add(1, Ordering::SeqCst)
+    fn next_timestamp(&self) -> u64 {
+        self.clock.fetch_add(1, Ordering::SeqCst)
     }
 
     fn record(&self, mut operation: Value) {

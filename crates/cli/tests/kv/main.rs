@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use whitewater_raft::service::{BoxError, Saved, Storage, Update};
 
-use crate::cluster::{Cluster, STORAGE};
+use crate::cluster::{Cluster, STORAGE_ENV};
 use crate::history::History;
 use crate::kv::client::Client;
 use crate::kv::disk::Disk;
@@ -32,7 +32,7 @@ use crate::kv::wire::{self, Request};
 
 const CLIENTS: usize = 4;
 const WRITES_PER_KILL: u64 = 40;
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The example's storage with a bug: it stores the term and the vote, but no entries.
 struct WithoutLog(Disk);
@@ -43,8 +43,8 @@ impl Storage<Put> for WithoutLog {
     }
 
     fn write(&mut self, update: Update<'_, Put>) -> Result<(), BoxError> {
-        let has_entries =
-            update.truncate_from().is_some() || update.snapshot().is_some_and(|it| it.last_index > 0);
+        let has_entries = update.truncate_from().is_some()
+            || update.snapshot().is_some_and(|snapshot| snapshot.last_index > 0);
         if has_entries { Ok(()) } else { self.0.write(update) }
     }
 
@@ -53,27 +53,33 @@ impl Storage<Put> for WithoutLog {
     }
 }
 
-fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+fn eventually<T>(description: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(result) = attempt() {
             return result;
         }
         assert!(
-            start.elapsed() < PATIENCE,
-            "gave up waiting for {what}; set KV_LOG=1 to see the nodes' errors"
+            start.elapsed() < TIMEOUT,
+            "gave up waiting for {description}; set KV_LOG=1 to see the nodes' errors"
         );
         thread::sleep(Duration::from_millis(2));
     }
 }
 
-/// Writes and reads a shared key, and writes keys of its own. Returns those that were acknowledged.
-fn work(number: usize, mut client: Client, history: &History, is_over: &AtomicBool) -> Vec<String> {
+/// Repeatedly writes and reads a shared key, and writes unique keys. Returns the unique keys whose
+/// writes were acknowledged.
+fn run_client(
+    client_id: usize,
+    mut client: Client,
+    history: &History,
+    is_stopped: &AtomicBool,
+) -> Vec<String> {
     let mut acknowledged = Vec::new();
-    for round in (0..).take_while(|_| !is_over.load(Ordering::SeqCst)) {
-        // The shared key changes, because each write with an unknown outcome makes its history harder to check.
+    for round in (0..).take_while(|_| !is_stopped.load(Ordering::SeqCst)) {
+        // Rotate the shared key: each write with an unknown outcome makes its history harder to check.
         let shared = format!("shared-{}", history.writes.load(Ordering::SeqCst) / 200);
-        let unique = format!("{number}-{round}");
+        let unique = format!("{client_id}-{round}");
         history.put(&mut client, &shared, &unique);
         _ = history.get(&mut client, &shared);
         if history.put(&mut client, &unique, "kept") {
@@ -94,7 +100,7 @@ impl Drop for StopOnDrop<'_> {
 
 /// Kills leaders under load, and then all nodes. Returns the number of lost writes and the exit code of `judge`.
 fn kill_under_load(storage: &'static str, kills: u32) -> (usize, Option<i32>) {
-    let (mut cluster, history, is_over) =
+    let (mut cluster, history, is_stopped) =
         (Cluster::start(storage), &History::default(), &AtomicBool::new(false));
     let mut admin = cluster.client();
     let await_writes = || {
@@ -102,10 +108,12 @@ fn kill_under_load(storage: &'static str, kills: u32) -> (usize, Option<i32>) {
         eventually("writes", || (history.writes.load(Ordering::SeqCst) >= goal).then_some(()));
     };
     let acknowledged: Vec<String> = thread::scope(|scope| {
-        let stop = StopOnDrop(is_over);
+        let stop = StopOnDrop(is_stopped);
         let clients: Vec<_> = (0..CLIENTS)
-            .map(|number| (number, cluster.client()))
-            .map(|(number, client)| scope.spawn(move || work(number, client, history, is_over)))
+            .map(|client_id| (client_id, cluster.client()))
+            .map(|(client_id, client)| {
+                scope.spawn(move || run_client(client_id, client, history, is_stopped))
+            })
             .collect();
         for kill in 1..=kills {
             await_writes();
@@ -145,7 +153,7 @@ fn a_log_that_is_not_persisted_is_detected() {
 fn a_new_node_replaces_the_old_ones() {
     let (mut cluster, history) = (Cluster::start("disk"), History::default());
     let mut client = cluster.client();
-    let succeed = |cluster: &Cluster, arguments: &[&str]| {
+    let run_until_ok = |cluster: &Cluster, arguments: &[&str]| {
         let run = || cluster.command(arguments).output().ok().filter(|output| output.status.success());
         String::from_utf8_lossy(&eventually(arguments[0], run).stdout).into_owned()
     };
@@ -155,23 +163,23 @@ fn a_new_node_replaces_the_old_ones() {
         eventually("a write", || history.put(&mut client, &key.to_string(), &value).then_some(()));
     }
     cluster.restart(3);
-    succeed(&cluster, &["add", "4"]);
+    run_until_ok(&cluster, &["add", "4"]);
     for node in 0..3 {
-        succeed(&cluster, &["remove", &(node + 1).to_string()]);
+        run_until_ok(&cluster, &["remove", &(node + 1).to_string()]);
         cluster.kill(node);
     }
     cluster.restart_all();
-    assert!(succeed(&cluster, &["status"]).contains("voters {n4}, learners {}"));
-    assert_eq!(succeed(&cluster, &["get", "0"]).trim(), value);
+    assert!(run_until_ok(&cluster, &["status"]).contains("voters {n4}, learners {}"));
+    assert_eq!(run_until_ok(&cluster, &["get", "0"]).trim(), value);
 
     let mut stream = wire::connect(client.addresses[3]).expect("n4 is running");
     stream.write_all(&u32::MAX.to_be_bytes()).expect("the connection is open");
     assert_eq!(stream.read(&mut [0]).ok(), Some(0), "an oversized frame must close the connection");
-    succeed(&cluster, &["put", "key", "value"]);
+    run_until_ok(&cluster, &["put", "key", "value"]);
 }
 
 fn main() -> ExitCode {
-    match std::env::var(STORAGE).as_deref() {
+    match std::env::var(STORAGE_ENV).as_deref() {
         Ok("without-log") => return kv::main_with(|path| Disk::open(path).map(WithoutLog)),
         Ok(_) => return kv::main(),
         Err(_) => {}
@@ -184,9 +192,9 @@ fn main() -> ExitCode {
     // The arguments of Rust's test harness that Cargo and nextest rely on.
     let (flags, filters): (Vec<_>, Vec<_>) =
         std::env::args().skip(1).partition(|argument| argument.starts_with('-'));
-    let has = |flag: &str| flags.iter().any(|given| given == flag);
-    for (name, test) in tests.into_iter().filter(|_| !has("--ignored")) {
-        if has("--list") {
+    let has_flag = |flag: &str| flags.iter().any(|arg| arg == flag);
+    for (name, test) in tests.into_iter().filter(|_| !has_flag("--ignored")) {
+        if has_flag("--list") {
             println!("{name}: test");
         } else if filters.is_empty() || filters.iter().any(|filter| name.contains(filter)) {
             test();

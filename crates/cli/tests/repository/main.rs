@@ -1,12 +1,12 @@
-//! The repository around the code: its pages, its workflows, and the structure of its crates.
+//! Tests of the repository itself: its documentation, CI workflows and crate structure.
 
 #![expect(clippy::unwrap_used, reason = "whatever goes wrong here fails a test")]
 
+#[cfg(unix)]
+mod ci_steps;
 mod encodings;
 mod imports;
 mod pages;
-#[cfg(unix)]
-mod steps;
 mod workflows;
 
 /// The root of the repository.

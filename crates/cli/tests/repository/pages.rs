@@ -9,18 +9,18 @@ use std::process::Output;
 
 use crate::ROOT;
 
-const MANUAL: &str = "crates/whitewater/docs";
+const MANUAL_DIR: &str = "crates/whitewater/docs";
 
 /// The one page of the manual outside its folder, because a package can embed only its own files.
 const PROTOCOL: &str = "crates/clients/protocol.md";
 
 /// Reads a file, given its path from the root of the repository.
-fn page(name: &str) -> String {
+fn read_page(name: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(name)).unwrap().replace("\r\n", "\n")
 }
 
 /// Every Markdown file in the repository, except build and campaign output.
-fn pages() -> Vec<String> {
+fn markdown_files() -> Vec<String> {
     let (mut pages, mut folders) = (Vec::new(), vec![String::new()]);
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(Path::new(ROOT).join(&folder)).unwrap().map(Result::unwrap) {
@@ -38,12 +38,12 @@ fn pages() -> Vec<String> {
     pages
 }
 
-fn manual() -> impl Iterator<Item = String> {
-    pages().into_iter().filter(|name| name.starts_with(MANUAL) || name == PROTOCOL)
+fn manual_pages() -> impl Iterator<Item = String> {
+    markdown_files().into_iter().filter(|name| name.starts_with(MANUAL_DIR) || name == PROTOCOL)
 }
 
 /// The contents of the fenced code blocks in this language.
-fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
+fn code_blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
     let fence = format!("```{language}\n");
     text.split(&fence).skip(1).filter_map(|rest| rest.split("```").next()).collect()
 }
@@ -65,49 +65,49 @@ fn whitewater(folder: &Path, arguments: &str) -> Output {
 
 #[test]
 fn the_readme_starts_with_install_run_and_test() {
-    let text = page("README.md");
-    for needed in ["cargo install --locked", "whitewater run", "make run", "make test"] {
+    let text = read_page("README.md");
+    for required in ["cargo install --locked", "whitewater run", "make run", "make test"] {
         assert!(
-            text.lines().take(24).any(|line| line.contains(needed)),
-            "{needed} is not on the first screen"
+            text.lines().take(24).any(|line| line.contains(required)),
+            "{required} is not on the first screen"
         );
     }
 }
 
 #[test]
-fn the_first_demo_is_shown_whole_and_fits_a_terminal() {
-    let text = page("README.md");
-    let demo = blocks(&text, "console").into_iter().find(|block| block.contains("--bug")).unwrap();
+fn readme_demo_is_unabridged_and_fits_80x24() {
+    let text = read_page("README.md");
+    let demo = code_blocks(&text, "console").into_iter().find(|block| block.contains("--bug")).unwrap();
     assert!((2..=24).contains(&demo.lines().count()), "{demo}");
     assert!(demo.lines().all(|line| line.chars().count() <= 80 && line.trim() != "..."), "{demo}");
 }
 
 #[test]
 fn the_readme_links_to_every_page_of_the_manual() {
-    let text = page("README.md");
-    let missing: Vec<String> = manual().filter(|name| !text.contains(&format!("]({name})"))).collect();
+    let text = read_page("README.md");
+    let missing: Vec<String> = manual_pages().filter(|name| !text.contains(&format!("]({name})"))).collect();
     assert!(missing.is_empty(), "README.md does not link to {missing:?}");
 }
 
 #[test]
 fn the_first_example_of_the_scenario_guide_passes() {
     let folder = empty_folder("scenario");
-    let text = page(&format!("{MANUAL}/scenarios.md"));
-    fs::write(folder.join("example.json"), blocks(&text, "json")[0]).unwrap();
+    let text = read_page(&format!("{MANUAL_DIR}/scenarios.md"));
+    fs::write(folder.join("example.json"), code_blocks(&text, "json")[0]).unwrap();
     let output = whitewater(&folder, "run example.json");
     assert!(output.status.success(), "{output:?}");
 }
 
 #[test]
-fn the_protocol_page_is_fresh() {
+fn protocol_page_is_up_to_date() {
     let output = whitewater(&empty_folder("protocol"), "schema program --format markdown");
     let printed = String::from_utf8(output.stdout).unwrap().replace("\r\n", "\n");
-    assert_eq!(printed, page(PROTOCOL));
+    assert_eq!(printed, read_page(PROTOCOL));
 }
 
 #[test]
 fn the_source_paths_in_the_architecture_page_exist() {
-    let text = page(&format!("{MANUAL}/architecture.md"));
+    let text = read_page(&format!("{MANUAL_DIR}/architecture.md"));
     let crates = Path::new(ROOT).join("crates");
     let in_a_crate = |code: &&str| {
         code.split_once('/').is_some_and(|(name, _)| crates.join(name).join("Cargo.toml").is_file())

@@ -1,5 +1,5 @@
-//! The workflow that users copy, and the one that makes a release, do what they say: their steps are run here, but for
-//! those that only GitHub can do.
+//! Tests the workflow template for users and the release workflow by running their steps locally,
+//! except those that need GitHub.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,12 +7,12 @@ use std::process::Command;
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::ROOT;
-const TO_COPY: &str = "crates/whitewater/docs/deploy/github-actions.yml";
-const OURS: &str = ".github/workflows/fuzz.yml";
-const TESTS: &str = ".github/workflows/ci.yml";
-const RELEASE: &str = ".github/workflows/release.yml";
+const TEMPLATE: &str = "crates/whitewater/docs/deploy/github-actions.yml";
+const FUZZ_WORKFLOW: &str = ".github/workflows/fuzz.yml";
+const CI_WORKFLOW: &str = ".github/workflows/ci.yml";
+const RELEASE_WORKFLOW: &str = ".github/workflows/release.yml";
 
-fn workflow(file: &str) -> Yaml {
+fn load_workflow(file: &str) -> Yaml {
     let text = fs::read_to_string(Path::new(ROOT).join(file)).unwrap();
     YamlLoader::load_from_str(&text).unwrap().remove(0)
 }
@@ -24,25 +24,26 @@ fn steps(workflow: &Yaml) -> Vec<&Yaml> {
 }
 
 #[test]
-fn ours_has_the_jobs_of_the_one_to_copy() {
-    let (ours, to_copy) = (workflow(OURS), workflow(TO_COPY));
-    assert_eq!(ours["jobs"], to_copy["jobs"]);
-    assert_eq!(ours["on"], to_copy["on"]);
-    let names = |workflow: &Yaml| workflow["env"].as_hash().unwrap().keys().cloned().collect::<Vec<_>>();
-    assert_eq!(names(&ours), names(&to_copy));
+fn fuzz_workflow_has_the_same_jobs_as_the_template() {
+    let (fuzz, template) = (load_workflow(FUZZ_WORKFLOW), load_workflow(TEMPLATE));
+    assert_eq!(fuzz["jobs"], template["jobs"]);
+    assert_eq!(fuzz["on"], template["on"]);
+    let env_names = |workflow: &Yaml| workflow["env"].as_hash().unwrap().keys().cloned().collect::<Vec<_>>();
+    assert_eq!(env_names(&fuzz), env_names(&template));
 }
 
 #[test]
-fn the_one_to_copy_needs_nothing_of_this_repository() {
-    let text = fs::read_to_string(Path::new(ROOT).join(TO_COPY)).unwrap();
+fn workflow_template_does_not_depend_on_this_repository() {
+    let text = fs::read_to_string(Path::new(ROOT).join(TEMPLATE)).unwrap();
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
-    let to_change: Vec<&&str> = lines.iter().filter(|line| line.contains("OWNER")).collect();
-    assert_eq!(to_change.len(), 1, "{to_change:?}");
-    assert!(to_change[0].contains(" --git ") && !lines.join("\n").contains("crates/"), "{to_change:?}");
+    let placeholders: Vec<&&str> = lines.iter().filter(|line| line.contains("OWNER")).collect();
+    assert_eq!(placeholders.len(), 1, "{placeholders:?}");
+    assert!(placeholders[0].contains(" --git ") && !lines.join("\n").contains("crates/"), "{placeholders:?}");
 }
 
-/// From which version on an action runs on Node 24. GitHub has removed the one before.
-const ON_NODE_24: [(&str, u32); 6] = [
+/// The first major version of each action that runs on Node 24. GitHub has removed the previous
+/// Node runtime.
+const MIN_ACTION_VERSIONS: [(&str, u32); 6] = [
     ("actions/cache", 5),
     ("actions/checkout", 5),
     ("actions/deploy-pages", 5),
@@ -52,18 +53,18 @@ const ON_NODE_24: [(&str, u32); 6] = [
 ];
 
 #[test]
-fn actions_run_on_a_node_that_github_has() {
-    for file in [TO_COPY, OURS, TESTS, RELEASE, ".github/workflows/playground.yml"] {
-        let workflow = workflow(file);
-        for used in steps(&workflow).iter().filter_map(|step| step["uses"].as_str()) {
-            let (action, version) = used.split_once("@v").unwrap();
-            let oldest = ON_NODE_24.iter().find(|(name, _)| *name == action).unwrap().1;
-            assert!(version.parse::<u32>().unwrap() >= oldest, "{file} uses {used}");
+fn all_github_actions_use_versions_that_run_on_node_24() {
+    for file in [TEMPLATE, FUZZ_WORKFLOW, CI_WORKFLOW, RELEASE_WORKFLOW, ".github/workflows/playground.yml"] {
+        let workflow = load_workflow(file);
+        for action_ref in steps(&workflow).iter().filter_map(|step| step["uses"].as_str()) {
+            let (action, version) = action_ref.split_once("@v").unwrap();
+            let min_version = MIN_ACTION_VERSIONS.iter().find(|(name, _)| *name == action).unwrap().1;
+            assert!(version.parse::<u32>().unwrap() >= min_version, "{file} uses {action_ref}");
         }
     }
 }
 
-/// A repository with one scenario, in which a run of the workflow takes place.
+/// A temporary repository with one scenario, in which the workflow runs.
 struct Repository {
     folder: PathBuf,
     workflow: Yaml,
@@ -72,7 +73,7 @@ struct Repository {
 }
 
 impl Repository {
-    fn new(event: &'static str, shards: usize) -> Self {
+    fn new_args(event: &'static str, shards: usize) -> Self {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("workflow-{event}-{shards}"));
         let _ = fs::remove_dir_all(&folder);
         for folder in ["scenarios", "command"].map(|name| folder.join(name)) {
@@ -80,19 +81,20 @@ impl Repository {
         }
         let command = Path::new(env!("CARGO_BIN_EXE_whitewater"));
         fs::hard_link(command, folder.join("command/whitewater")).unwrap();
-        let new = ["new", "mine", "-o", "scenarios/mine.json"];
-        assert!(Command::new(command).current_dir(&folder).args(new).output().unwrap().status.success());
+        let new_args = ["new", "mine", "-o", "scenarios/mine.json"];
+        assert!(Command::new(command).current_dir(&folder).args(new_args).output().unwrap().status.success());
         let project = "system = 'noraft'\nprofile.ci.budget = 200_000\nprofile.nightly.budget = 300_000";
         fs::write(folder.join("whitewater.toml"), project).unwrap();
-        Self { folder, workflow: workflow(TO_COPY), event, shards }
+        Self { folder, workflow: load_workflow(TEMPLATE), event, shards }
     }
 
-    /// Runs the commands of a job as one of its machines.
+    /// Runs the shell steps of `job` for one shard of its matrix.
     fn run(&self, job: &str, shard: usize) {
-        let due = format!("github.event_name {} 'push'", if self.event == "push" { "==" } else { "!=" });
+        let active_condition =
+            format!("github.event_name {} 'push'", if self.event == "push" { "==" } else { "!=" });
         for step in self.workflow["jobs"][job]["steps"].as_vec().unwrap() {
             let Some(script) = step["run"].as_str() else { continue };
-            if step["if"].as_str().is_some_and(|when| when != due) {
+            if step["if"].as_str().is_some_and(|condition| condition != active_condition) {
                 continue;
             }
             let script = script.replace("${{ matrix.shard }}", &shard.to_string());
@@ -113,20 +115,21 @@ impl Repository {
 
 #[test]
 #[cfg(unix)]
-fn its_steps_work_in_a_repository_with_one_scenario() {
-    let machines = workflow(TO_COPY)["jobs"]["test"]["strategy"]["matrix"]["shard"].as_vec().unwrap().len();
+fn workflow_template_runs_in_a_repository_with_one_scenario() {
+    let shard_count =
+        load_workflow(TEMPLATE)["jobs"]["test"]["strategy"]["matrix"]["shard"].as_vec().unwrap().len();
     for (event, shards, seeds) in
-        [("push", 1, "1.."), ("push", machines, "1.."), ("schedule", 2, "7000000000..")]
+        [("push", 1, "1.."), ("push", shard_count, "1.."), ("schedule", 2, "7000000000..")]
     {
-        let repository = Repository::new(event, shards);
+        let repository = Repository::new_args(event, shards);
         let folder = &repository.folder;
         for shard in 1..=shards {
             repository.run("test", shard);
-            // A single artefact is unpacked without a folder of its own.
-            let place = folder.join("shards").join(format!("shard-{shard}"));
-            let place = if shards == 1 { folder.join("shards") } else { place };
-            fs::create_dir_all(place.parent().unwrap()).unwrap();
-            fs::rename(folder.join("reports/latest"), place).unwrap();
+            // GitHub unpacks a single artifact without a subfolder.
+            let destination = folder.join("shards").join(format!("shard-{shard}"));
+            let destination = if shards == 1 { folder.join("shards") } else { destination };
+            fs::create_dir_all(destination.parent().unwrap()).unwrap();
+            fs::rename(folder.join("reports/latest"), destination).unwrap();
         }
         repository.run("merge", 1);
         let report = fs::read_to_string(folder.join("reports/latest/summary.md")).unwrap();
@@ -137,17 +140,17 @@ fn its_steps_work_in_a_repository_with_one_scenario() {
 
 #[test]
 #[cfg(unix)]
-fn a_release_packs_a_command_that_runs() {
+fn release_workflow_packages_a_working_binary() {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("release");
     let _ = fs::remove_dir_all(&folder);
-    let release = workflow(RELEASE);
+    let release = load_workflow(RELEASE_WORKFLOW);
     let pack =
         steps(&release).into_iter().find(|step| step["name"].as_str() == Some("Try, and pack")).unwrap();
-    for machine in release["jobs"]["build"]["strategy"]["matrix"]["include"].as_vec().unwrap() {
-        let (target, program) = (machine["target"].as_str().unwrap(), machine["program"].as_str().unwrap());
-        let built = folder.join("target").join(target).join("release");
-        fs::create_dir_all(&built).unwrap();
-        fs::hard_link(env!("CARGO_BIN_EXE_whitewater"), built.join(program)).unwrap();
+    for platform in release["jobs"]["build"]["strategy"]["matrix"]["include"].as_vec().unwrap() {
+        let (target, program) = (platform["target"].as_str().unwrap(), platform["program"].as_str().unwrap());
+        let build_dir = folder.join("target").join(target).join("release");
+        fs::create_dir_all(&build_dir).unwrap();
+        fs::hard_link(env!("CARGO_BIN_EXE_whitewater"), build_dir.join(program)).unwrap();
         for file in ["LICENSE-MIT", "LICENSE-APACHE"] {
             fs::copy(Path::new(ROOT).join(file), folder.join(file)).unwrap();
         }
@@ -179,10 +182,10 @@ fn a_kubernetes_pod_fails_only_without_a_result_and_evictions_do_not_count() {
         fs::read_to_string(Path::new(ROOT).join("crates/whitewater/docs/deploy/kubernetes.yml")).unwrap();
     let jobs = YamlLoader::load_from_str(&text).unwrap().split_off(1);
     for spec in jobs.iter().map(|job| &job["spec"]) {
-        let first = &spec["podFailurePolicy"]["rules"][0];
+        let first_rule = &spec["podFailurePolicy"]["rules"][0];
         let policy = [
-            &first["action"],
-            &first["onPodConditions"][0]["type"],
+            &first_rule["action"],
+            &first_rule["onPodConditions"][0]["type"],
             &spec["template"]["spec"]["restartPolicy"],
         ];
         assert_eq!(policy.map(Yaml::as_str), ["Ignore", "DisruptionTarget", "Never"].map(Some));
@@ -200,7 +203,7 @@ fn a_kubernetes_pod_fails_only_without_a_result_and_evictions_do_not_count() {
 
 #[test]
 fn every_template_names_the_project_file() {
-    let options = workflow(TO_COPY)["env"].clone();
+    let options = load_workflow(TEMPLATE)["env"].clone();
     let mut lines =
         Vec::from(["PUSH_OPTIONS", "NIGHTLY_OPTIONS"].map(|name| options[name].as_str().unwrap().to_owned()));
     for file in ["Dockerfile", "kubernetes.yml", "slurm.sh"] {
@@ -208,7 +211,7 @@ fn every_template_names_the_project_file() {
             fs::read_to_string(Path::new(ROOT).join("crates/whitewater/docs/deploy").join(file)).unwrap();
         let is_command = |line: &&str| {
             !line.starts_with('#')
-                && ["whitewater test", "whitewater check"].iter().any(|it| line.contains(it))
+                && ["whitewater test", "whitewater check"].iter().any(|command| line.contains(command))
         };
         lines.push(text.lines().find(is_command).unwrap().to_owned());
     }

@@ -1,4 +1,4 @@
-//! Compiles the C files in `src` with `cc`, packs them with `ar`, and links the installed library.
+//! Compiles the C files in `src` with `cc`, archives them with `ar`, and links the installed libraft.
 
 use std::env;
 use std::path::PathBuf;
@@ -8,26 +8,26 @@ fn main() {
     if env::var_os("CARGO_FEATURE_INSTALLED").is_none() {
         return;
     }
-    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo names a folder"));
-    let mut packer = Command::new("ar");
-    packer.arg("crs").arg(out.join("libserver.a"));
-    for part in ["heap", "words", "server"] {
-        let object = out.join(part).with_extension("o");
+    let out_dir = PathBuf::from(env::var_os("OUT_DIR").expect("cargo names a folder"));
+    let mut archiver = Command::new("ar");
+    archiver.arg("crs").arg(out_dir.join("libserver.a"));
+    for file_stem in ["heap", "words", "server"] {
+        let object = out_dir.join(file_stem).with_extension("o");
         let mut compiler = Command::new("cc");
         compiler.args(["-std=c11", "-O2", "-g", "-Wall", "-Wextra", "-pthread", "-c", "-o"]).arg(&object);
-        let no_library = "check that libraft is installed. On Debian: apt-get install libraft-dev";
-        run(compiler.arg(format!("src/{part}.c")), no_library);
-        packer.arg(object);
+        let install_hint = "check that libraft is installed. On Debian: apt-get install libraft-dev";
+        run(compiler.arg(format!("src/{file_stem}.c")), install_hint);
+        archiver.arg(object);
     }
-    run(&mut packer, "cannot archive the object files");
+    run(&mut archiver, "cannot archive the object files");
 
-    println!("cargo:rustc-link-search=native={}", out.display());
+    println!("cargo:rustc-link-search=native={}", out_dir.display());
     println!("cargo:rustc-link-lib=static=server");
     println!("cargo:rustc-link-lib=dylib=raft");
     println!("cargo:rerun-if-changed=src");
 }
 
-fn run(command: &mut Command, if_it_fails: &str) {
+fn run(command: &mut Command, failure_hint: &str) {
     let status = command.status().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    assert!(status.success(), "{command:?} failed: {if_it_fails}");
+    assert!(status.success(), "{command:?} failed: {failure_hint}");
 }

@@ -1,4 +1,4 @@
-//! A client that finds the leader. It never repeats a change that may have taken effect.
+//! A client that follows redirects to the leader. It never retries a write that may have taken effect.
 
 use std::net::SocketAddr;
 use std::thread;
@@ -8,16 +8,16 @@ use super::wire::{self, Frame, Request, Response};
 
 pub(crate) struct Client {
     pub(crate) addresses: Vec<SocketAddr>,
-    /// The position of the node that is tried first: after a success, the one that answered.
-    pub(crate) next: usize,
+    /// The index in `addresses` of the node to try first: after a success, the one that replied.
+    pub(crate) next_node: usize,
 }
 
 impl Client {
     pub(crate) fn call(&mut self, request: &Request) -> Result<Option<String>, String> {
         let (start, is_read) = (Instant::now(), matches!(request, Request::Get(_) | Request::Status));
-        let mut refusal = None;
+        let mut last_refusal = None;
         while start.elapsed() < wire::TIMEOUT {
-            let address = self.addresses[self.next];
+            let address = self.addresses[self.next_node];
             let mut leader = None;
             if let Ok(stream) = wire::connect(address) {
                 match wire::write(&stream, &Frame::Client(request.clone())).and_then(|()| wire::read(&stream))
@@ -25,7 +25,7 @@ impl Client {
                     Ok(Response::Ok(value)) => return Ok(value),
                     Ok(Response::Error(reason)) => return Err(reason),
                     Ok(Response::Retry { leader: hint, reason }) => {
-                        (leader, refusal) = (hint, Some(format!("{address}: {reason}")))
+                        (leader, last_refusal) = (hint, Some(format!("{address}: {reason}")))
                     }
                     Err(_) if is_read => {}
                     Err(error) => {
@@ -33,10 +33,10 @@ impl Client {
                     }
                 }
             }
-            self.next = leader.map_or(self.next + 1, |node| node.0.into()) % self.addresses.len();
+            self.next_node = leader.map_or(self.next_node + 1, |node| node.0.into()) % self.addresses.len();
             thread::sleep(Duration::from_millis(10));
         }
-        let reason = refusal.unwrap_or("no node is running; start them with `kv cluster`".to_owned());
+        let reason = last_refusal.unwrap_or("no node is running; start them with `kv cluster`".to_owned());
         Err(format!("gave up after {:?}: {reason}", wire::TIMEOUT))
     }
 }

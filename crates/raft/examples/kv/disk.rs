@@ -14,7 +14,7 @@ const STATE: TableDefinition<&str, Vec<u8>> = TableDefinition::new("state");
 
 pub(crate) struct Disk {
     // Dropping a database waits for its transaction, so this field comes first.
-    open: Option<WriteTransaction>,
+    transaction: Option<WriteTransaction>,
     database: Database,
 }
 
@@ -23,28 +23,29 @@ impl Disk {
     pub(crate) fn open(path: &Path) -> Result<Self, BoxError> {
         if !path.exists() {
             // A crash during creation must not leave a file that cannot be opened.
-            let (folder, new) = (path.parent().ok_or("no folder")?, path.with_extension("new"));
+            let (folder, temp_path) = (path.parent().ok_or("no folder")?, path.with_extension("new"));
             fs::create_dir_all(folder)?;
-            fs::write(&new, [])?;
-            Database::create(&new)?;
-            fs::rename(&new, path)?;
+            fs::write(&temp_path, [])?;
+            Database::create(&temp_path)?;
+            fs::rename(&temp_path, path)?;
             #[cfg(unix)]
             fs::File::open(folder)?.sync_all()?;
         }
         // redb panics on some kinds of damage.
         let database =
             std::panic::catch_unwind(|| Database::open(path)).map_err(|_| "the file is damaged")??;
-        Ok(Self { open: None, database })
+        Ok(Self { transaction: None, database })
     }
 
     fn transaction(&mut self) -> Result<&WriteTransaction, BoxError> {
-        let mut open = match self.open.take() {
-            Some(open) => open,
+        let mut transaction = match self.transaction.take() {
+            Some(transaction) => transaction,
             None => self.database.begin_write()?,
         };
-        // Otherwise redb takes a damaged last commit for an interrupted one, and silently rolls it back.
-        open.set_two_phase_commit(true);
-        Ok(self.open.insert(open))
+        // Without two-phase commit, redb treats a corrupt last commit as an interrupted one and
+        // silently rolls it back.
+        transaction.set_two_phase_commit(true);
+        Ok(self.transaction.insert(transaction))
     }
 }
 
@@ -85,6 +86,6 @@ impl Storage<Put> for Disk {
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
-        Ok(self.open.take().map_or(Ok(()), WriteTransaction::commit)?)
+        Ok(self.transaction.take().map_or(Ok(()), WriteTransaction::commit)?)
     }
 }

@@ -76,7 +76,7 @@ enum Command {
 }
 
 impl Arguments {
-    fn node(&self, number: u8) -> Result<NodeId, String> {
+    fn node_id(&self, number: u8) -> Result<NodeId, String> {
         let id = number.checked_sub(1).filter(|id| usize::from(*id) < self.addresses.len());
         id.map(NodeId).ok_or(format!("node {number} has no address; see --addresses"))
     }
@@ -84,15 +84,16 @@ impl Arguments {
     fn serve<S: Storage<Put>>(
         &self,
         number: u8,
-        open: fn(&Path) -> Result<S, BoxError>,
+        open_storage: fn(&Path) -> Result<S, BoxError>,
     ) -> Result<(), BoxError> {
         // All initial voters need an address.
-        let (id, _) = (self.node(number)?, self.node(INITIAL_VOTERS)?);
+        let (id, _) = (self.node_id(number)?, self.node_id(INITIAL_VOTERS)?);
         let address = self.addresses[usize::from(id.0)];
         let listener =
             TcpListener::bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
         let path = self.data.join(format!("{id}.redb"));
-        let storage = open(&path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+        let storage =
+            open_storage(&path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
         let builder = match id.0 < INITIAL_VOTERS {
             true => Builder::new(id, (0..INITIAL_VOTERS).map(NodeId)),
             false => Builder::joining(id),
@@ -107,19 +108,19 @@ impl Arguments {
     }
 }
 
-fn run<S: Storage<Put> + 'static>(open: fn(&Path) -> Result<S, BoxError>) -> Result<(), BoxError> {
+fn run<S: Storage<Put> + 'static>(open_storage: fn(&Path) -> Result<S, BoxError>) -> Result<(), BoxError> {
     let arguments = Arc::new(Arguments::parse());
-    let mut client = Client { addresses: arguments.addresses.clone(), next: 0 };
+    let mut client = Client { addresses: arguments.addresses.clone(), next_node: 0 };
     match &arguments.command {
         Command::Cluster => {
-            let (ended, first_to_end) = mpsc::channel();
+            let (exit_sender, exit_receiver) = mpsc::channel();
             for node in 1..=INITIAL_VOTERS {
-                let (arguments, ended) = (Arc::clone(&arguments), ended.clone());
-                thread::spawn(move || ended.send(arguments.serve(node, open)));
+                let (arguments, exit_sender) = (Arc::clone(&arguments), exit_sender.clone());
+                thread::spawn(move || exit_sender.send(arguments.serve(node, open_storage)));
             }
-            first_to_end.recv()??;
+            exit_receiver.recv()??;
         }
-        Command::Serve { node } => arguments.serve(*node, open)?,
+        Command::Serve { node } => arguments.serve(*node, open_storage)?,
         Command::Put { key, value } => {
             _ = client.call(&Request::Put(Put { key: key.clone(), value: value.clone() }))?
         }
@@ -128,19 +129,21 @@ fn run<S: Storage<Put> + 'static>(open: fn(&Path) -> Result<S, BoxError>) -> Res
         }
         Command::Status => println!("{}", client.call(&Request::Status)?.unwrap_or_default()),
         Command::Add { node } => {
-            client.call(&Request::AddLearner(arguments.node(*node)?))?;
-            let promoted = client.call(&Request::Promote(arguments.node(*node)?));
+            client.call(&Request::AddLearner(arguments.node_id(*node)?))?;
+            let promoted = client.call(&Request::Promote(arguments.node_id(*node)?));
             promoted
                 .map_err(|error| format!("node {node} was added as a learner, but not promoted: {error}"))?;
         }
-        Command::Remove { node } => _ = client.call(&Request::Remove(arguments.node(*node)?))?,
+        Command::Remove { node } => _ = client.call(&Request::Remove(arguments.node_id(*node)?))?,
     }
     Ok(())
 }
 
-/// Runs the command with the storage that `open` returns.
-pub(crate) fn main_with<S: Storage<Put> + 'static>(open: fn(&Path) -> Result<S, BoxError>) -> ExitCode {
-    let result = run(open).inspect_err(|error| eprintln!("error: {error}"));
+/// Runs the command with the storage that `open_storage` returns.
+pub(crate) fn main_with<S: Storage<Put> + 'static>(
+    open_storage: fn(&Path) -> Result<S, BoxError>,
+) -> ExitCode {
+    let result = run(open_storage).inspect_err(|error| eprintln!("error: {error}"));
     if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -1,4 +1,4 @@
-//! One node. A single thread owns the Raft; each connection has a thread that only moves frames.
+//! A server node. One thread owns the Raft state; each connection has a thread for network I/O.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,7 +18,7 @@ use super::wire::{self, Frame, MAX_PUT_BYTES, Request, Response};
 const MAX_CONNECTIONS: usize = 256;
 const QUEUE_LENGTH: usize = 256;
 
-/// A frame, and where its response goes.
+/// A received frame, and the channel for its response.
 type Input = (Frame, Sender<Response>);
 
 /// Serves until the storage fails.
@@ -45,7 +45,7 @@ pub(crate) fn run(
             };
             match result {
                 Err(error) if error.is_fatal() => return Err(error.into()),
-                Err(error) => _ = client.send(refusal(&error, raft.leader())),
+                Err(error) => _ = client.send(error_response(&error, raft.leader())),
                 Ok(()) => {}
             }
         }
@@ -64,8 +64,8 @@ pub(crate) fn run(
                 _ => continue,
             };
             if let Some((request, client)) = pending.remove(&id) {
-                let success = || Response::Ok(answer(&raft, &request));
-                _ = client.send(error.map_or_else(success, |error| refusal(&error, raft.leader())));
+                let success = || Response::Ok(response_value(&raft, &request));
+                _ = client.send(error.map_or_else(success, |error| error_response(&error, raft.leader())));
             }
         }
     }
@@ -97,8 +97,9 @@ fn submit(
     }
 }
 
-fn answer<S>(raft: &Raft<Store, S>, request: &Request) -> Option<String> {
-    let list = |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(", ");
+fn response_value<S>(raft: &Raft<Store, S>, request: &Request) -> Option<String> {
+    let format_nodes =
+        |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(", ");
     match request {
         Request::Get(key) => raft.state_machine().0.get(key).cloned(),
         Request::Status => Some(format!(
@@ -106,14 +107,14 @@ fn answer<S>(raft: &Raft<Store, S>, request: &Request) -> Option<String> {
             raft.id(),
             raft.node().current_term(),
             raft.node().commit_index(),
-            list(raft.members().voters),
-            list(raft.members().learners),
+            format_nodes(raft.members().voters),
+            format_nodes(raft.members().learners),
         )),
         Request::Put(_) | Request::AddLearner(_) | Request::Promote(_) | Request::Remove(_) => None,
     }
 }
 
-fn refusal(error: &Error, leader: Option<NodeId>) -> Response {
+fn error_response(error: &Error, leader: Option<NodeId>) -> Response {
     match matches!(error, Error::NotLeader { .. } | Error::Busy | Error::LearnerBehind(_)) {
         true => Response::Retry { leader, reason: error.to_string() },
         false => Response::Error(error.to_string()),
@@ -153,10 +154,10 @@ fn spawn_sender(address: SocketAddr) -> SyncSender<Envelope<Put>> {
                 continue;
             };
             // An idle connection is closed here before the peer closes it, which would lose the next message.
-            let later = std::iter::from_fn(|| envelopes.recv_timeout(wire::TIMEOUT / 2).ok());
+            let remaining = std::iter::from_fn(|| envelopes.recv_timeout(wire::TIMEOUT / 2).ok());
             _ = [first]
                 .into_iter()
-                .chain(later)
+                .chain(remaining)
                 .try_for_each(|envelope| wire::write(&stream, &Frame::Raft(envelope)));
         }
     });

@@ -10,7 +10,7 @@ use whitewater_raft::service::{Envelope, NodeId};
 
 use super::store::Put;
 
-/// The limit for a key and its value together.
+/// The max combined size of a key and its value.
 pub(crate) const MAX_PUT_BYTES: usize = 64 << 10;
 
 /// Enough for a message with 64 of the largest entries, or with a snapshot chunk.
@@ -18,7 +18,7 @@ const MAX_FRAME_BYTES: usize = 5 << 20;
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a node receives.
+/// An incoming frame: a Raft message from a peer, or a client request.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) enum Frame {
     Raft(Envelope<Put>),

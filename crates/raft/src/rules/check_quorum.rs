@@ -5,22 +5,22 @@ use crate::features::Time;
 use crate::message::Body;
 use crate::quorum;
 
-/// §4.2.3: a node that hears a leader neither enters the term of a candidate nor votes for it. If the leader itself has
-/// told the candidate to stand, it sends another message. A candidate of an old term gets its answer.
+/// §4.2.3: a node with an active leader neither adopts a candidate's term nor votes for it. A transfer
+/// target uses a different message, so it is exempt. A stale candidate still gets its rejection.
 #[must_use]
-pub fn ignores_candidate<C>(view: &View<'_, C>, hears_leader: bool) -> bool {
-    let asks = matches!(view.message.body, Body::RequestVote { .. });
-    asks && view.message.term >= view.state.current_term && hears_leader
+pub fn ignores_candidate<C>(view: &View<'_, C>, has_active_leader: bool) -> bool {
+    let is_vote_request = matches!(view.message.body, Body::RequestVote { .. });
+    is_vote_request && view.message.term >= view.state.current_term && has_active_leader
 }
 
-/// §6.2: a leader hears a node that has sent something within its patience.
+/// §6.2: a peer is active if the leader has heard from it within the timeout.
 #[must_use]
-pub fn is_in_touch(heard: Time, now: Time, patience: Time) -> bool {
-    now.saturating_sub(heard) < patience
+pub fn is_in_touch(last_contact: Time, now: Time, timeout: Time) -> bool {
+    now.saturating_sub(last_contact) < timeout
 }
 
-/// §6.2: a leader needs a majority to go on.
+/// §6.2, CheckQuorum: a leader remains leader only while a majority is active.
 #[must_use]
-pub fn leads_on(in_touch: usize, voters: usize) -> bool {
-    in_touch >= quorum::majority(voters)
+pub fn leads_on(active_voters: usize, voters: usize) -> bool {
+    active_voters >= quorum::majority(voters)
 }

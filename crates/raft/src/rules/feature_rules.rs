@@ -1,4 +1,4 @@
-//! The extensible table of decisions. [`Rules`](super::Rules) cannot gain fields, so new decisions go here.
+//! Additional rules. Adding a field to [`Rules`](super::Rules) would break its API, so new rules go here.
 
 use core::fmt;
 
@@ -16,14 +16,14 @@ use crate::types::NodeId;
 pub struct FeatureRules<C> {
     /// Returns true if the node's heartbeat reply counts toward a read quorum of the given voters.
     pub counts_for_reads: fn(&Members, NodeSet, NodeId) -> bool,
-    /// Returns the start of a heartbeat round that began at the first time and is resent at the second.
+    /// Returns the start time of a resent heartbeat round, given its first and its latest send time.
     pub round_start: fn(Time, Time) -> Time,
     /// Returns true if a node that has requested pre-votes still counts the replies.
     pub awaits_pre_votes: fn(&State<C>) -> bool,
     /// Returns true if the change to the node's current configuration is complete.
     pub change_is_complete: fn(&State<C>) -> bool,
-    /// For how many heartbeats after a follower's last reply the leader keeps the snapshot that it is sending,
-    /// and the entries after it.
+    /// The snapshot timeout, in heartbeats: how long after a follower's last reply the leader keeps the
+    /// snapshot that it is sending, and the entries after it.
     pub snapshot_patience: u32,
 }
 

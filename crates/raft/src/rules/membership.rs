@@ -1,46 +1,46 @@
-//! The decisions about the members of the cluster. `§6` is the extended paper; the others are sections of Ongaro's thesis.
+//! The rules for membership changes. §6 refers to the extended paper, other sections to Ongaro's thesis.
 
 use super::may_read;
-use crate::members::{Members, NodeSet, Placed};
+use crate::members::{IndexedMembers, Members, NodeSet};
 use crate::progress::Progress;
 use crate::state::State;
 use crate::types::Index;
 
-/// §4.1: a leader begins a change only when the one before is committed. It must also have committed an entry of its own
-/// term. Without this, two leaders can change the same configuration in different ways, and then two majorities need not
-/// have a node in common. The thesis does not have this condition; its author added it in 2015.
+/// §4.1: a leader starts a change only when the previous one is committed, and when it has committed an
+/// entry of its own term. Otherwise two leaders could change the same configuration in different ways,
+/// with disjoint majorities. The second condition is not in the thesis; its author added it in 2015.
 #[must_use]
 pub fn may_change<C>(state: &State<C>) -> bool {
     !state.members.is_joint() && state.members_since <= state.commit_index && may_read(state)
 }
 
-/// §4.2.1: a learner may vote when it has everything that is committed. Otherwise the cluster might have to wait for it.
+/// §4.2.1: a learner may be promoted when it has all committed entries. Otherwise it could stall commits.
 #[must_use]
 pub fn has_caught_up(learner: &Progress, commit_index: Index) -> bool {
     learner.match_index >= commit_index
 }
 
-/// §6: a majority of the voters decides. While the configuration is joint, a majority of the old voters is needed as well.
+/// §6: the voter sets that each need a majority: the voters and, in a joint configuration, the old voters.
 #[must_use]
 pub fn electorates(members: &Members) -> [NodeSet; 2] {
     [members.voters, members.outgoing]
 }
 
-/// §6: the new configuration follows when the joint one is committed. From then on, no majority of the old voters can decide
-/// alone.
+/// §6: the leader appends the new configuration when the joint one is committed. From then on, the old
+/// voters cannot form a quorum on their own.
 #[must_use]
 pub fn leaves_joint<C>(state: &State<C>) -> bool {
     state.members_since <= state.commit_index
 }
 
-/// §6: a leader that is not a member of the new configuration steps down when this is committed. Until then it leads, and
-/// does not count itself.
+/// §6: a leader that is not a voter in the new configuration steps down when that is committed. Until
+/// then it keeps leading, but does not count itself in quorums.
 #[must_use]
 pub fn retires<C>(state: &State<C>) -> bool {
-    !state.members.votes(state.id) && state.members_since <= state.commit_index
+    !state.members.is_voter(state.id) && state.members_since <= state.commit_index
 }
 
-/// §6: a configuration is taken back if its entry is removed from the log.
+/// §6: a configuration is rolled back if its entry is removed from the log.
 #[must_use]
 pub fn takes_back<C>(_state: &State<C>, _from: Index) -> bool {
     true
@@ -48,15 +48,15 @@ pub fn takes_back<C>(_state: &State<C>, _from: Index) -> bool {
 
 /// §6: a node uses the latest configuration in its log, whether it is committed or not.
 #[must_use]
-pub fn in_force<C>(_state: &State<C>, known: &[Placed]) -> Placed {
-    known.last().copied().unwrap_or_default()
+pub fn in_force<C>(_state: &State<C>, configs: &[IndexedMembers]) -> IndexedMembers {
+    configs.last().copied().unwrap_or_default()
 }
 
-/// §4.2.2: a node stands for election if it votes in the last configuration that it knows to be committed, or in a later one.
-/// A node that is being removed may still be needed until this is committed.
+/// §4.2.2: a node may start an election if it is a voter in the last committed configuration or in a
+/// later one. A node that is being removed may still be needed until its removal is committed.
 #[must_use]
-pub fn may_stand<C>(state: &State<C>, since_commit: &[Placed]) -> bool {
-    since_commit.iter().any(|placed| placed.members.votes(state.id))
+pub fn may_stand<C>(state: &State<C>, configs_since_commit: &[IndexedMembers]) -> bool {
+    configs_since_commit.iter().any(|config| config.members.is_voter(state.id))
 }
 
 /// thesis §4.1: until the final configuration is committed, a new leader may overwrite it.

@@ -1,8 +1,8 @@
 //! The decisions of figure 2 as a table of small pure functions, each with its section of the paper.
 //!
-//! The node calls the functions of the table that it was given. [`Rules::PAPER`] holds the decisions of the paper. To
-//! plant a mistake, replace one function of the table; the node needs no change. For this reason, a [`View`] shows more
-//! than the paper's rules need. A rule returns a decision and changes nothing.
+//! The node calls the functions of the table that it was given. [`Rules::PAPER`] holds the paper's
+//! rules. To plant a bug, replace one function in the table; the node needs no change. That is why a
+//! [`View`] exposes more than the paper's rules need. A rule returns a decision and has no side effects.
 
 mod check_quorum;
 mod feature_rules;
@@ -23,9 +23,9 @@ pub use transfer::*;
 use core::{fmt, ptr};
 
 use crate::features::{Features, Lease, Time};
-use crate::members::{Members, NodeSet, Placed};
+use crate::members::{IndexedMembers, Members, NodeSet};
 use crate::message::{Body, Extension, Message, Verdict};
-use crate::progress::{Partial, Progress};
+use crate::progress::{PartialSnapshot, Progress};
 use crate::quorum;
 use crate::state::State;
 use crate::types::{Index, NodeId, Role, Term};
@@ -90,10 +90,11 @@ pub struct Rules<C> {
     pub splice: fn(&View<'_, C>) -> Option<Splice>,
     /// Returns how this snapshot changes a follower's log; `None` if the follower does not need it.
     pub install: fn(&View<'_, C>) -> Option<Install>,
-    /// Returns how many pieces of this snapshot have arrived. The second argument is the snapshot that the follower is
-    /// receiving.
-    pub arrived: fn(&View<'_, C>, Option<&Partial>) -> u32,
-    /// Returns from which piece on a leader goes on that believed that the first number had arrived, and is told the second.
+    /// Returns the number of chunks received for this snapshot. The second argument is the partial
+    /// snapshot that the follower holds.
+    pub arrived: fn(&View<'_, C>, Option<&PartialSnapshot>) -> u32,
+    /// Returns the chunk at which the leader resumes, given the number of received chunks that it
+    /// assumed and the number that the follower reports.
     pub resume_at: fn(u32, u32) -> u32,
     /// Returns the last index that a new snapshot of this node covers.
     pub snapshot_up_to: fn(&State<C>) -> Index,
@@ -104,7 +105,7 @@ pub struct Rules<C> {
     /// Returns the last index of its own log that a leader counts as its own copy. The second argument is its last
     /// durable index.
     pub own_match_index: fn(&State<C>, Index) -> Index,
-    /// Returns true if a leader looks at this answer to an AppendEntries or an InstallSnapshot.
+    /// Returns true if a leader handles this reply to an AppendEntries or an InstallSnapshot.
     pub heeds_answer: fn(&View<'_, C>) -> bool,
     /// Returns the index up to which the logs agree, according to this acceptance.
     pub acknowledged: fn(&View<'_, C>) -> Index,
@@ -113,53 +114,54 @@ pub struct Rules<C> {
     /// Returns true if this request restarts the receiver's election timer. The second argument says whether the
     /// receiver has just granted its vote.
     pub resets_timer: fn(&View<'_, C>, bool) -> bool,
-    /// Returns true if the receiver grants this PreVote. The second argument says whether it hears a leader.
+    /// Returns true if the receiver grants this PreVote. The second argument is whether it has an active
+    /// leader.
     pub grant_pre_vote: fn(&View<'_, C>, bool) -> bool,
-    /// Returns true if a node that asked for pre-votes counts this reply. It has counted those of the nodes in the second
-    /// argument.
+    /// Returns true if a pre-vote reply counts. The second argument lists the nodes already counted.
     pub admit_pre_vote: fn(&View<'_, C>, &[NodeId]) -> bool,
-    /// Returns true if the receiver ignores this message, because it asks for a vote. The second argument says whether
-    /// the receiver hears a leader.
+    /// Returns true if the receiver ignores this message as a disruptive vote request. The second
+    /// argument is whether it has an active leader.
     pub ignores_candidate: fn(&View<'_, C>, bool) -> bool,
-    /// Returns true if a node that has just started must behave as if it had heard a leader before.
+    /// Returns true if a node that has just started must assume recent contact with a leader.
     pub heard_before: fn(&Features) -> bool,
-    /// Returns true if a leader that last heard a node at the first time hears it now, at the second. The third argument
-    /// is its patience.
+    /// Returns true if a peer counts as active, given the time of the last contact, the current time and
+    /// the timeout.
     pub is_in_touch: fn(Time, Time, Time) -> bool,
-    /// Returns true if a leader may go on that hears this many nodes, itself included, of this many voters.
+    /// CheckQuorum: returns true if a leader may remain leader, given the number of active voters (itself
+    /// included) and the total number of voters.
     pub leads_on: fn(usize, usize) -> bool,
-    /// Returns true if a node with this progress may take over from a leader whose log ends at this index.
+    /// Returns true if the transfer target has caught up, given its progress and the leader's last index.
     pub may_take_over: fn(&Progress, Index) -> bool,
-    /// Returns true if a transfer is given up that has taken the first time. The second is the longest election timeout.
+    /// Returns true if a transfer is aborted, given the elapsed time and the max election timeout.
     pub gives_transfer_up: fn(Time, Time) -> bool,
     /// Returns true if the receiver obeys this TimeoutNow.
     pub obeys_timeout_now: fn(&View<'_, C>) -> bool,
-    /// Returns true if the leader's state is fit for a read, once it is confirmed that it leads.
+    /// Returns true if the leader's state is current enough to serve a read once leadership is confirmed.
     pub may_read: fn(&State<C>) -> bool,
-    /// Returns true if this reply confirms that the leader still led when it sent this round.
+    /// Returns true if this heartbeat reply confirms leadership for the given round.
     pub confirms: fn(&View<'_, C>, u64) -> bool,
-    /// Returns how many nodes must confirm that the leader leads, itself included, for this number of voters.
+    /// Returns the size of a read quorum, including the leader, for this number of voters.
     pub read_quorum: fn(usize) -> usize,
-    /// Returns the end of the lease that follows from a confirmation.
+    /// Returns the time at which a lease expires.
     pub lease_until: fn(&Lease) -> Time,
-    /// Returns true if a leader may begin to change the members now.
+    /// Returns true if a leader may start a membership change.
     pub may_change: fn(&State<C>) -> bool,
-    /// Returns true if a learner with this progress may vote from now on. The second argument is the commit
-    /// index, or the goal of a round of catching up that the learner has just finished in time (thesis §4.2.1).
+    /// Returns true if a learner with this progress may be promoted. The second argument is the commit
+    /// index, or the target of a catch-up round that the learner finished in time (thesis §4.2.1).
     pub has_caught_up: fn(&Progress, Index) -> bool,
-    /// Returns the sets of nodes each of which needs a quorum. The second one is empty if one is enough.
+    /// Returns the voter sets that each need a quorum. The second is empty unless the configuration is joint.
     pub electorates: fn(&Members) -> [NodeSet; 2],
     /// Returns true if a leader may go from its joint configuration to the new one.
     pub leaves_joint: fn(&State<C>) -> bool,
     /// Returns true if a leader steps down, because it is no longer a member.
     pub retires: fn(&State<C>) -> bool,
-    /// Returns true if the configurations from this index on are void, because other entries replace theirs.
+    /// Returns true if the configurations from this index on are rolled back when their entries are replaced.
     pub takes_back: fn(&State<C>, Index) -> bool,
-    /// Returns which of these configurations a node uses. They are in the order of the log.
-    pub in_force: fn(&State<C>, &[Placed]) -> Placed,
-    /// Returns true if a node may stand for election. The second argument is the last configuration that it knows to be
-    /// committed, and all later ones.
-    pub may_stand: fn(&State<C>, &[Placed]) -> bool,
+    /// Returns the active configuration among these, which are in log order.
+    pub in_force: fn(&State<C>, &[IndexedMembers]) -> IndexedMembers,
+    /// Returns true if a node may start an election. The second argument is the last configuration that
+    /// it knows to be committed, and all later ones.
+    pub may_stand: fn(&State<C>, &[IndexedMembers]) -> bool,
 }
 
 impl<C> Rules<C> {
@@ -211,7 +213,7 @@ impl<C> Rules<C> {
 
     /// The names of the rules in which this table differs from another one. Both must be copies of one table in which some
     /// rules were replaced; functions are compared by their addresses.
-    pub fn replaced(&self, other: &Self) -> impl Iterator<Item = &'static str> {
+    pub fn differing_rules(&self, other: &Self) -> impl Iterator<Item = &'static str> {
         macro_rules! compared {
             ($($rule:ident)*) => {{
                 let Self { $($rule),* } = *self;
@@ -263,8 +265,8 @@ pub fn remembered_vote<C>(state: &State<C>, term: Term) -> Option<NodeId> {
 /// this term. It has already entered a newer term, so the terms are equal unless the request is out of date.
 #[must_use]
 pub fn grant_vote<C>(view: &View<'_, C>) -> bool {
-    let free = view.state.voted_for.is_none_or(|vote| vote == view.from);
-    view.message.term == view.state.current_term && free
+    let can_vote = view.state.voted_for.is_none_or(|vote| vote == view.from);
+    view.message.term == view.state.current_term && can_vote
 }
 
 /// §5.4.1: the log whose last entry has the later term is more up-to-date. If the last terms are equal, the longer log
@@ -272,8 +274,8 @@ pub fn grant_vote<C>(view: &View<'_, C>) -> bool {
 #[must_use]
 pub fn log_up_to_date<C>(view: &View<'_, C>) -> bool {
     let log = &view.state.log;
-    let own = (log.last_term(), log.last_index());
-    view.message.body.candidate_log().is_some_and(|candidate| candidate >= own)
+    let own_log = (log.last_term(), log.last_index());
+    view.message.body.candidate_log().is_some_and(|candidate| candidate >= own_log)
 }
 
 /// §5.2: a candidate counts the nodes that voted for it in its current term, each of them once.
@@ -297,7 +299,7 @@ pub fn heed_leader<C>(view: &View<'_, C>) -> bool {
 #[must_use]
 pub fn previous_matches<C>(view: &View<'_, C>) -> bool {
     let Body::AppendEntries { prev_log_index, prev_log_term, .. } = view.message.body else { return false };
-    view.state.log.holds(prev_log_index, prev_log_term)
+    view.state.log.matches_term(prev_log_index, prev_log_term)
 }
 
 /// Figure 2, AppendEntries: if an existing entry conflicts with a new one, it is deleted with all entries after it.
@@ -307,10 +309,11 @@ pub fn previous_matches<C>(view: &View<'_, C>) -> bool {
 pub fn splice<C>(view: &View<'_, C>) -> Option<Splice> {
     let Body::AppendEntries { prev_log_index, entries, .. } = view.message.body else { return None };
     let log = &view.state.log;
-    let covered = log.snapshot().last_index;
-    let known = |(index, term): (Index, Term)| index <= covered || log.term_at(index) == Some(term);
+    let snapshot_index = log.snapshot().last_index;
+    let has_entry =
+        |(index, term): (Index, Term)| index <= snapshot_index || log.term_at(index) == Some(term);
     let terms = entries.iter().map(|entry| entry.term);
-    let skip = (prev_log_index + 1..).zip(terms).position(|entry| !known(entry))?;
+    let skip = (prev_log_index + 1..).zip(terms).position(|entry| !has_entry(entry))?;
     Some(Splice { from: prev_log_index + 1 + skip as Index, skip, keep_tail: false })
 }
 
@@ -339,7 +342,7 @@ pub fn own_match_index<C>(_state: &State<C>, durable_index: Index) -> Index {
     durable_index
 }
 
-/// §5.1: an answer of an earlier term is about another log.
+/// §5.1: a reply from an earlier term is ignored, because it may refer to a different log.
 #[must_use]
 pub fn heeds_answer<C>(view: &View<'_, C>) -> bool {
     view.message.term == view.state.current_term
@@ -367,7 +370,8 @@ pub fn acknowledged<C>(view: &View<'_, C>) -> Index {
 #[must_use]
 pub fn back_up<C>(view: &View<'_, C>) -> BackUp {
     let progress = view.state.progress(view.from);
-    let (known, next_index) = progress.map_or((0, 1), |progress| (progress.match_index, progress.next_index));
+    let (match_index, next_index) =
+        progress.map_or((0, 1), |progress| (progress.match_index, progress.next_index));
     let Body::AppendEntriesReply(Verdict::Rejected { prev_log_index, conflict_term, conflict_index }) =
         view.message.body
     else {
@@ -375,19 +379,20 @@ pub fn back_up<C>(view: &View<'_, C>) -> BackUp {
     };
     let last_common = conflict_term.and_then(|term| view.state.log.last_index_of(term));
     let hint = match last_common {
+        // The leader also has entries of the conflicting term, so the logs may match up to its last one.
         Some(index) if index < prev_log_index => index + 1,
         Some(_) | None => conflict_index,
     };
-    BackUp { next_index: hint.min(prev_log_index).max(known + 1), cut_log_to: None }
+    BackUp { next_index: hint.min(prev_log_index).max(match_index + 1), cut_log_to: None }
 }
 
 /// §5.2: a node restarts its election timer if it hears from the current leader or gives its vote to a candidate. Other
 /// messages, such as requests of an old term, must not delay its election.
 #[must_use]
 pub fn resets_timer<C>(view: &View<'_, C>, granted: bool) -> bool {
-    let leads = matches!(
+    let is_from_leader = matches!(
         view.message.body,
         Body::AppendEntries { .. } | Body::InstallSnapshot(_) | Body::Extension(Extension::Heartbeat { .. })
     );
-    granted || leads && view.message.term == view.state.current_term
+    granted || is_from_leader && view.message.term == view.state.current_term
 }

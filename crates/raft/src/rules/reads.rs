@@ -10,8 +10,8 @@ use crate::types::NodeId;
 /// Clock drift is given in percent.
 const PERCENT: u64 = 100;
 
-/// §6.4.1: a leader may have a lease that depends on this node, which no longer knows it. So the node waits until the
-/// lease must be over.
+/// §6.4.1: a restarted node assumes recent leader contact if leases are enabled. It may have confirmed
+/// a lease before the crash, so it ignores vote requests until that lease must have expired.
 #[must_use]
 pub fn heard_before(features: &Features) -> bool {
     features.lease_drift.is_some()
@@ -23,20 +23,20 @@ pub fn may_read<C>(state: &State<C>) -> bool {
     state.log.term_at(state.commit_index) == Some(state.current_term)
 }
 
-/// §6.4: the reply answers the latest question, which was sent after the reads had arrived that wait for it.
+/// §6.4: a reply confirms leadership only for the latest round, which was sent after its reads arrived.
 #[must_use]
-pub fn confirms<C>(view: &View<'_, C>, latest: u64) -> bool {
+pub fn confirms<C>(view: &View<'_, C>, latest_round: u64) -> bool {
     let Body::Extension(Extension::HeartbeatReply { round }) = view.message.body else { return false };
-    round == latest && view.message.term == view.state.current_term
+    round == latest_round && view.message.term == view.state.current_term
 }
 
-/// §6.4.1: each node that has confirmed the leader ignores candidates for the shortest election timeout. Its clock may run
-/// faster than the leader's, and it may have answered at once. A leader that has tried to hand over has no lease, because
-/// the candidate that it has named is not ignored.
+/// §6.4.1: returns when a lease expires. Each node that acknowledged the round ignores vote requests for
+/// the min election timeout, but its clock may run faster than the leader's, and it may have replied
+/// immediately. After a transfer attempt there is no lease, because the target's requests are exempt.
 #[must_use]
 pub fn lease_until(lease: &Lease) -> Time {
-    let length = lease.election_timeout_min.saturating_mul(PERCENT) / (PERCENT + u64::from(lease.drift));
-    if lease.transferred { 0 } else { lease.asked_at.saturating_add(length) }
+    let duration = lease.election_timeout_min.saturating_mul(PERCENT) / (PERCENT + u64::from(lease.drift));
+    if lease.transferred { 0 } else { lease.asked_at.saturating_add(duration) }
 }
 
 /// thesis §6.4: a read quorum must intersect every election quorum, so only voters count.

@@ -2,7 +2,7 @@
 
 use super::View;
 use crate::message::Body;
-use crate::progress::Partial;
+use crate::progress::PartialSnapshot;
 use crate::state::State;
 use crate::types::Index;
 
@@ -19,23 +19,24 @@ pub struct Install {
 #[must_use]
 pub fn install<C>(view: &View<'_, C>) -> Option<Install> {
     let Body::InstallSnapshot(snapshot) = view.message.body else { return None };
-    let news = snapshot.last_index > view.state.commit_index;
-    news.then(|| Install {
+    let is_needed = snapshot.last_index > view.state.commit_index;
+    is_needed.then(|| Install {
         keep_tail: view.state.log.term_at(snapshot.last_index) == Some(snapshot.last_term),
     })
 }
 
-/// Figure 13: pieces of different snapshots do not fit together.
+/// Figure 13: returns the number of chunks received. Chunks of a different snapshot do not count.
 #[must_use]
-pub fn arrived<C>(view: &View<'_, C>, begun: Option<&Partial>) -> u32 {
+pub fn arrived<C>(view: &View<'_, C>, partial: Option<&PartialSnapshot>) -> u32 {
     let Body::InstallSnapshot(snapshot) = view.message.body else { return 0 };
-    begun.filter(|begun| begun.snapshot == snapshot).map_or(0, |begun| begun.arrived)
+    partial.filter(|partial| partial.snapshot == snapshot).map_or(0, |partial| partial.arrived)
 }
 
-/// Figure 13: the follower knows what it has. If that is less than before, it has restarted.
+/// Figure 13: the leader resumes at the chunk that the follower reports. A lower number than before
+/// means that the follower has restarted.
 #[must_use]
-pub fn resume_at(_believed: u32, arrived: u32) -> u32 {
-    arrived
+pub fn resume_at(_assumed_chunks: u32, received_chunks: u32) -> u32 {
+    received_chunks
 }
 
 /// §7: a snapshot holds the state after all applied entries, so it covers exactly these.

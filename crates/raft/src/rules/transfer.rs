@@ -5,7 +5,7 @@ use crate::features::Time;
 use crate::progress::Progress;
 use crate::types::Index;
 
-/// §3.10: the target has the whole log of the leader. A node that lacks entries could not be elected.
+/// §3.10: the transfer target must have the leader's whole log, or it might not be elected.
 #[must_use]
 pub fn may_take_over(target: &Progress, last_index: Index) -> bool {
     target.match_index == last_index
@@ -13,11 +13,11 @@ pub fn may_take_over(target: &Progress, last_index: Index) -> bool {
 
 /// §3.10: a transfer that takes longer than an election timeout has failed.
 #[must_use]
-pub fn gives_transfer_up(waited: Time, election_timeout_max: Time) -> bool {
-    waited >= election_timeout_max
+pub fn gives_transfer_up(elapsed: Time, election_timeout_max: Time) -> bool {
+    elapsed >= election_timeout_max
 }
 
-/// §3.10: only the leader of the present term can tell a node to stand for election.
+/// §3.10: a TimeoutNow is valid only if it is from the leader of the current term.
 #[must_use]
 pub fn obeys_timeout_now<C>(view: &View<'_, C>) -> bool {
     view.message.term == view.state.current_term

@@ -14,7 +14,7 @@ use crate::service::driver::{Driver, Timers};
 use crate::service::error::Error;
 use crate::service::snapshots::Snapshots;
 use crate::service::storage::{Payload, Saved, SavedSnapshot, Storage, Update, checksum};
-use crate::service::{Raft, StateMachine, nanos};
+use crate::service::{Raft, StateMachine, to_nanos};
 use crate::types::{Config, NodeId, Snapshot, Stored};
 
 /// Moves the node ID into the top byte of the seed, so that nodes with one seed draw different timeouts.
@@ -124,17 +124,17 @@ impl Builder {
         mut storage: S,
         state_machine: M,
     ) -> Result<Raft<M, S>, Error> {
-        self.check().map_err(Error::Invalid)?;
+        self.validate().map_err(Error::Invalid)?;
         let (stored, snapshot) = self.recover(&mut storage)?;
-        let (now, heartbeat) = (nanos(now)?, nanos(self.heartbeat)?);
+        let (now, heartbeat) = (to_nanos(now)?, to_nanos(self.heartbeat)?);
         let features = Features {
             pre_vote: self.pre_vote,
             check_quorum: true,
             members: true,
             lease_drift: self.lease_drift,
             max_in_flight: self.entries_in_flight,
-            election_timeout_min: nanos(*self.election_timeout.start())?,
-            election_timeout_max: nanos(*self.election_timeout.end())?,
+            election_timeout_min: to_nanos(*self.election_timeout.start())?,
+            election_timeout_max: to_nanos(*self.election_timeout.end())?,
             ..Features::default()
         };
         let config = Config {
@@ -148,14 +148,14 @@ impl Builder {
         let snapshots = Snapshots::new(self.chunk_bytes, stored.snapshot, snapshot);
         let mut driver = Driver::new(self.id, storage, state_machine, timers, snapshots);
         // After a restart, a node honours the lease that it may have granted, even if it uses no leases itself.
-        let has_run = stored.hard_state.current_term > 0;
-        let rules = if has_run { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
+        let is_restart = stored.hard_state.current_term > 0;
+        let rules = if is_restart { Rules { heard_before: |_| true, ..Rules::PAPER } } else { Rules::PAPER };
         let node = Node::start_with(features, now, config, rules, stored, &mut driver);
-        driver.take_failure()?;
-        Ok(Raft { node, driver, requests: 0 })
+        driver.take_fatal_error()?;
+        Ok(Raft { node, driver, last_request_id: 0 })
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), String> {
         let (id, heartbeat, (min, max)) =
             (self.id, self.heartbeat, self.election_timeout.clone().into_inner());
         if self.voters.as_ref().is_some_and(|voters| !voters.contains(&id)) {
@@ -178,8 +178,8 @@ impl Builder {
             ("snapshot_every", self.snapshot_every),
             ("snapshot_chunk_bytes", self.chunk_bytes as u64),
         ];
-        let zero = counts.iter().find(|(_, count)| *count == 0);
-        zero.map_or(Ok(()), |(name, _)| Err(format!("{name} is 0; it must be at least 1")))
+        let zero_setting = counts.iter().find(|(_, count)| *count == 0);
+        zero_setting.map_or(Ok(()), |(name, _)| Err(format!("{name} is 0; it must be at least 1")))
     }
 
     /// Loads the stored state, and stores the initial voters if there is none.
@@ -188,7 +188,7 @@ impl Builder {
         storage: &mut impl Storage<C>,
     ) -> Result<(Stored<Payload<C>>, SavedSnapshot), Error> {
         let saved = storage.load().map_err(Error::Storage)?;
-        saved.check(self.id)?;
+        saved.validate(self.id)?;
         let Saved { hard_state, snapshot, entries } = saved;
         let is_new = snapshot.is_none();
         let members = Members::of(self.voters.as_deref().unwrap_or_default());
@@ -198,12 +198,12 @@ impl Builder {
                 .write(Update { hard_state: None, snapshot: Some(&snapshot), suffix: None })
                 .map_err(Error::Storage)?;
         }
-        // What a killed process has written can be readable without being durable.
+        // A killed process's writes may be readable from the page cache without being durable.
         storage.sync().map_err(Error::Storage)?;
         let SavedSnapshot { last_index, last_term, .. } = snapshot;
         let entries =
             entries.into_iter().filter(|(index, _)| *index > last_index).map(|(_, entry)| entry).collect();
-        let name = Snapshot { last_index, last_term, state: checksum(&snapshot.data) };
-        Ok((Stored { hard_state, snapshot: name, entries }, snapshot))
+        let metadata = Snapshot { last_index, last_term, state: checksum(&snapshot.data) };
+        Ok((Stored { hard_state, snapshot: metadata, entries }, snapshot))
     }
 }

@@ -23,26 +23,26 @@ pub(super) struct Timers {
     pub(super) deadline: Time,
     heartbeat: Time,
     election_timeout: (Time, Time),
-    random: u64,
+    rng_state: u64,
 }
 
 impl Timers {
     pub(super) fn new(now: Time, heartbeat: Time, features: &Features, seed: u64) -> Self {
         let election_timeout = (features.election_timeout_min, features.election_timeout_max);
-        Self { now, deadline: now, heartbeat, election_timeout, random: seed }
+        Self { now, deadline: now, heartbeat, election_timeout, rng_state: seed }
     }
 
-    /// Draws with SplitMix64, into whose state the time is mixed.
+    /// Draws a random election timeout with SplitMix64, mixing the current time into its state.
     fn draw_election_timeout(&mut self) -> Time {
-        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15).wrapping_add(self.now);
-        let z = (self.random ^ self.random >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        self.rng_state = self.rng_state.wrapping_add(0x9e37_79b9_7f4a_7c15).wrapping_add(self.now);
+        let z = (self.rng_state ^ self.rng_state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let z = (z ^ z >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
         let (min, max) = self.election_timeout;
         min + (z ^ z >> 31) % (max - min + 1)
     }
 }
 
-/// Everything around the node.
+/// Implements the node's effects on top of the user's storage and state machine.
 pub(super) struct Driver<M: StateMachine, S> {
     id: NodeId,
     pub(super) storage: S,
@@ -54,15 +54,15 @@ pub(super) struct Driver<M: StateMachine, S> {
     pub(super) unsynced: VecDeque<Index>,
     is_dirty: bool,
     /// The commit index before this step.
-    committed: Index,
-    /// The requests in progress.
+    commit_index: Index,
+    /// The pending proposals, in log order.
     pub(super) proposals: VecDeque<(Index, RequestId)>,
     pub(super) changes: Vec<(Members, RequestId)>,
     pub(super) transfer: Option<RequestId>,
     /// The result of the last applied command.
-    result: Option<M::Output>,
-    /// Once this is set, no effect is carried out. The node finishes its step, but nothing of that is visible.
-    failure: Option<Error>,
+    last_result: Option<M::Output>,
+    /// A fatal error. Once it is set, the node finishes its step, but no effect becomes visible.
+    fatal_error: Option<Error>,
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
@@ -82,57 +82,63 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
             outputs: VecDeque::new(),
             unsynced: VecDeque::new(),
             is_dirty: false,
-            committed: 0,
+            commit_index: 0,
             proposals: VecDeque::new(),
             changes: Vec::new(),
             transfer: None,
-            result: None,
-            failure: None,
+            last_result: None,
+            fatal_error: None,
         }
     }
 
     /// Returns a fatal error the first time, and [`Error::Stopped`] from then on.
     #[inline]
-    pub(super) fn take_failure(&mut self) -> Result<(), Error> {
-        self.failure.as_mut().map_or(Ok(()), |failure| Err(core::mem::replace(failure, Error::Stopped)))
+    pub(super) fn take_fatal_error(&mut self) -> Result<(), Error> {
+        self.fatal_error
+            .as_mut()
+            .map_or(Ok(()), |fatal_error| Err(core::mem::replace(fatal_error, Error::Stopped)))
     }
 
-    /// Ends the requests that this step has completed or cut off, and drops unused snapshots.
+    /// Resolves the requests that this step has completed or interrupted, and drops unused snapshots.
     pub(super) fn end_step(&mut self, node: &Node<Payload<M::Command>>) {
-        self.committed = node.commit_index();
-        let (leads, outputs) = (node.role() == Role::Leader, &mut self.outputs);
-        let unknown = |request| Output::Failed { request, error: Error::OutcomeUnknown };
+        self.commit_index = node.commit_index();
+        let (is_leader, outputs) = (node.role() == Role::Leader, &mut self.outputs);
+        let outcome_unknown = |request| Output::Failed { request, error: Error::OutcomeUnknown };
         self.changes.retain(|&(members, request)| {
             // A leader that has committed its own removal no longer leads.
-            let is_done = node.settled_members() == Some(&members);
-            if is_done || !leads {
-                outputs.push_back(if is_done { Output::Done { request } } else { unknown(request) });
+            let is_done = node.committed_members() == Some(&members);
+            if is_done || !is_leader {
+                outputs.push_back(if is_done { Output::Done { request } } else { outcome_unknown(request) });
             }
-            !is_done && leads
+            !is_done && is_leader
         });
-        if !leads && !self.proposals.is_empty() {
-            outputs.extend(self.proposals.drain(..).map(|(_, request)| unknown(request)));
+        // The next leader may commit or overwrite these entries, so their outcome is unknown.
+        if !is_leader && !self.proposals.is_empty() {
+            outputs.extend(self.proposals.drain(..).map(|(_, request)| outcome_unknown(request)));
         }
-        self.snapshots.end_step(|name| name == node.log().snapshot() || node.pieces.is_sending(name));
+        self.snapshots.end_step(|metadata| {
+            metadata == node.log().snapshot() || node.snapshot_transfers.is_sending(metadata)
+        });
     }
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for Driver<M, S> {
     fn write(&mut self, Record { hard_state, snapshot, suffix }: Record<'_, Payload<M::Command>>) {
-        if let Some(from) = suffix.map(|suffix| suffix.from).filter(|from| *from <= self.committed) {
-            self.failure.get_or_insert(Error::Diverged(from));
+        // Committed entries are never overwritten unless some node has lost its stored state.
+        if let Some(from) = suffix.map(|suffix| suffix.from).filter(|from| *from <= self.commit_index) {
+            self.fatal_error.get_or_insert(Error::Diverged(from));
         }
-        if self.failure.is_none() {
-            let snapshot = snapshot.and_then(|name| self.snapshots.keep(self.id, name));
-            self.failure =
+        if self.fatal_error.is_none() {
+            let snapshot = snapshot.and_then(|metadata| self.snapshots.retain_current(self.id, metadata));
+            self.fatal_error =
                 self.storage.write(Update { hard_state, snapshot, suffix }).err().map(Error::Storage);
             self.is_dirty = true;
         }
     }
 
     fn sync(&mut self) {
-        if self.failure.is_none() && core::mem::take(&mut self.is_dirty) {
-            self.failure = self.storage.sync().err().map(Error::Storage);
+        if self.fatal_error.is_none() && core::mem::take(&mut self.is_dirty) {
+            self.fatal_error = self.storage.sync().err().map(Error::Storage);
         }
     }
 
@@ -157,16 +163,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     fn cancel_timer(&mut self, _: Timer) {}
 
     fn apply(&mut self, first: Index, entries: &[LogEntry<M::Command>]) {
-        for (index, entry) in (first..).zip(entries).filter(|_| self.failure.is_none()) {
+        for (index, entry) in (first..).zip(entries).filter(|_| self.fatal_error.is_none()) {
             if let Some(Payload::Command(command)) = &entry.command {
-                self.result = Some(self.state_machine.apply(index, command));
+                self.last_result = Some(self.state_machine.apply(index, command));
             }
         }
     }
 
     fn reply(&mut self, index: Index, _: &Payload<M::Command>) {
-        if let Some(&(_, request)) = self.proposals.front().filter(|(proposed, _)| *proposed == index)
-            && let Some(result) = self.result.take()
+        if let Some(&(_, request)) =
+            self.proposals.front().filter(|(proposed_index, _)| *proposed_index == index)
+            && let Some(result) = self.last_result.take()
         {
             self.proposals.pop_front();
             self.outputs.push_back(Output::Applied { request, index, result });
@@ -181,8 +188,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
         });
     }
 
-    fn transferred(&mut self, _: NodeId, is_over: bool) {
-        self.outputs.extend(self.transfer.take().map(|request| match is_over {
+    fn transferred(&mut self, _: NodeId, succeeded: bool) {
+        self.outputs.extend(self.transfer.take().map(|request| match succeeded {
             true => Output::Done { request },
             false => Output::Failed { request, error: Error::TransferAborted },
         }));
@@ -206,21 +213,21 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
         checksum(&self.snapshots.current.insert(chunk).data)
     }
 
-    fn members_of(&self, name: &Snapshot) -> Option<Members> {
-        self.snapshots.get(name).map(|saved| saved.members)
+    fn members_of(&self, metadata: &Snapshot) -> Option<Members> {
+        self.snapshots.get(metadata).map(|saved| saved.members)
     }
 
-    fn restore(&mut self, name: &Snapshot) {
-        if let Some(saved) = self.snapshots.get(name).filter(|_| self.failure.is_none()) {
-            self.failure = self.state_machine.restore(&saved.data).err().map(Error::Restore);
+    fn restore(&mut self, metadata: &Snapshot) {
+        if let Some(saved) = self.snapshots.get(metadata).filter(|_| self.fatal_error.is_none()) {
+            self.fatal_error = self.state_machine.restore(&saved.data).err().map(Error::Restore);
         }
     }
 
-    fn pieces(&self, name: &Snapshot) -> u32 {
-        self.snapshots.count_chunks(name)
+    fn pieces(&self, metadata: &Snapshot) -> u32 {
+        self.snapshots.count_chunks(metadata)
     }
 
-    fn keep_piece_of(&mut self, _: &Snapshot, piece: u32, pieces: u32) {
-        self.snapshots.assemble(piece, pieces);
+    fn keep_piece_of(&mut self, _: &Snapshot, chunk_index: u32, chunk_count: u32) {
+        self.snapshots.assemble(chunk_index, chunk_count);
     }
 }

@@ -16,11 +16,11 @@ pub struct Envelope<C> {
     to: NodeId,
     term: Term,
     content: Content<C>,
-    /// The part of a snapshot that the content announces.
+    /// The snapshot data, if the message is an InstallSnapshot or a chunk.
     pub(super) chunk: Option<Box<Chunk>>,
 }
 
-/// [`Body`], with its own entries.
+/// An owned version of [`Body`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Content<C> {

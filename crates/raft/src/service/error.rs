@@ -5,7 +5,7 @@ use alloc::string::String;
 use core::fmt;
 use core::time::Duration;
 
-use crate::reconfigure::Unchanged;
+use crate::reconfigure::MembershipError;
 use crate::types::{Index, NodeId, Refused};
 
 /// An error of your storage or state machine. `?` converts any error to it.
@@ -15,7 +15,7 @@ pub type BoxError = Box<dyn core::error::Error + Send + Sync>;
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Error {
-    /// A setting or an argument is not valid. The text says which, and what is.
+    /// A setting or an argument is invalid. The text names it and gives the valid values.
     Invalid(String),
     /// `now` is earlier than in a previous call. The call had no effect.
     ClockWentBack {
@@ -62,7 +62,7 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Invalid(why) => f.write_str(why),
+            Self::Invalid(reason) => f.write_str(reason),
             Self::ClockWentBack { by } => write!(f, "the time went back by {by:?}; use a monotonic clock"),
             &Self::NotLeader { hint } => Refused::NotLeader { hint }.fmt(f),
             Self::Busy => {
@@ -76,7 +76,7 @@ impl fmt::Display for Error {
             }
             Self::TransferAborted => f.write_str("the transfer target did not become leader in time"),
             Self::Storage(error) => write!(f, "the storage failed: {error}"),
-            Self::Corrupt(why) => write!(f, "the stored state is inconsistent: {why}"),
+            Self::Corrupt(reason) => write!(f, "the stored state is inconsistent: {reason}"),
             Self::Diverged(index) => {
                 write!(f, "the leader contradicts committed entry {index}; a node has lost its storage")
             }
@@ -96,21 +96,21 @@ impl From<Refused> for Error {
     }
 }
 
-impl fmt::Display for Unchanged {
+impl fmt::Display for MembershipError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Error::from(*self).fmt(f)
     }
 }
 
-impl core::error::Error for Unchanged {}
+impl core::error::Error for MembershipError {}
 
-impl From<Unchanged> for Error {
-    fn from(reason: Unchanged) -> Self {
+impl From<MembershipError> for Error {
+    fn from(reason: MembershipError) -> Self {
         match reason {
-            Unchanged::NotLeader { hint } => Self::NotLeader { hint },
-            Unchanged::TooEarly => Self::Busy,
-            Unchanged::Behind(node) => Self::LearnerBehind(node),
-            Unchanged::Impossible => {
+            MembershipError::NotLeader { hint } => Self::NotLeader { hint },
+            MembershipError::TooEarly => Self::Busy,
+            MembershipError::Behind(node) => Self::LearnerBehind(node),
+            MembershipError::Impossible => {
                 Self::Invalid("the voters are empty, or include one of the learners".into())
             }
         }

@@ -119,12 +119,12 @@ pub enum Output<C, R> {
 pub struct Raft<M: StateMachine, S> {
     node: Node<Payload<M::Command>>,
     driver: Driver<M, S>,
-    requests: u64,
+    last_request_id: u64,
 }
 
-fn nanos(time: Duration) -> Result<Time, Error> {
-    let too_late = |_| Error::Invalid(format!("the time is {time:?}; it must be below 584 years"));
-    Time::try_from(time.as_nanos()).map_err(too_late)
+fn to_nanos(time: Duration) -> Result<Time, Error> {
+    let overflow_error = |_| Error::Invalid(format!("the time is {time:?}; it must be below 584 years"));
+    Time::try_from(time.as_nanos()).map_err(overflow_error)
 }
 
 impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
@@ -158,16 +158,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 driver.snapshots.current = Some(*chunk);
             }
             let message = envelope.message();
-            // A node that joins is a learner first, so only one that has lost its storage is asked for a vote this early.
+            // A joining node starts as a learner, so a vote request to an empty node means that it has
+            // lost its storage. It may have voted before, so it must not vote now.
             let is_new = || node.log().last_index() == 0 && node.state().members.voters.is_empty();
             if message.body.candidate_log().is_some() && is_new() {
                 return;
             }
-            if driver.snapshots.accepts(&message.body, node.pieces.incoming) {
+            if driver.snapshots.accepts(&message.body, node.snapshot_transfers.incoming) {
                 node.receive(envelope.from(), message, driver);
             } else {
-                // The leader sends the chunk again, and then learns that it must start over.
-                node.pieces.incoming = None;
+                // Discard the partial snapshot. The leader resends the chunk and learns that it must start over.
+                node.snapshot_transfers.incoming = None;
             }
         })
     }
@@ -208,12 +209,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ) -> Result<RequestId, Error> {
         let (voters, learners) = (NodeSet::from_iter(voters), NodeSet::from_iter(learners));
         self.request(now, |node, driver, request| {
-            let members = node.state().members.everybody();
-            if let Some(new) =
+            let members = node.state().members.all_nodes();
+            if let Some(non_member) =
                 voters.iter().find(|voter| node.role() == Role::Leader && !members.contains(*voter))
             {
                 return Err(Error::Invalid(format!(
-                    "{new} is not a member; add it as a learner before you make it a voter"
+                    "{non_member} is not a member; add it as a learner before you make it a voter"
                 )));
             }
             node.change_members(voters, learners, driver)?;
@@ -273,16 +274,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     #[expect(clippy::type_complexity, reason = "an alias would hide what the caller matches on")]
     pub fn poll(&mut self) -> Result<Option<Output<M::Command, M::Output>>, Error> {
         let Self { node, driver, .. } = self;
-        driver.take_failure()?;
+        driver.take_fatal_error()?;
+        // Sync only when no output is queued, so that messages are sent before the fsync blocks.
         while driver.outputs.is_empty() && !driver.unsynced.is_empty() {
             driver.sync();
-            driver.take_failure()?;
+            driver.take_fatal_error()?;
             // A commit can append an entry, which this sync does not cover.
             for _ in 0..driver.unsynced.len() {
                 driver.unsynced.pop_front().into_iter().for_each(|up_to| node.durable(up_to, driver));
             }
             driver.end_step(node);
-            driver.take_failure()?;
+            driver.take_fatal_error()?;
         }
         Ok(driver.outputs.pop_front())
     }
@@ -292,8 +294,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         now: Duration,
         start: impl FnOnce(&mut Node<Payload<M::Command>>, &mut Driver<M, S>, RequestId) -> Result<(), Error>,
     ) -> Result<RequestId, Error> {
-        self.requests += 1;
-        let request = RequestId(self.requests);
+        self.last_request_id += 1;
+        let request = RequestId(self.last_request_id);
         self.step(now, |node, driver| start(node, driver, request))?.map(|()| request)
     }
 
@@ -303,8 +305,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         now: Duration,
         event: impl FnOnce(&mut Node<Payload<M::Command>>, &mut Driver<M, S>) -> T,
     ) -> Result<T, Error> {
-        let (Self { node, driver, .. }, now) = (self, nanos(now)?);
-        driver.take_failure()?;
+        let (Self { node, driver, .. }, now) = (self, to_nanos(now)?);
+        driver.take_fatal_error()?;
         if now < driver.timers.now {
             return Err(Error::ClockWentBack { by: Duration::from_nanos(driver.timers.now - now) });
         }
@@ -312,7 +314,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         node.set_clock(now);
         let result = event(node, driver);
         driver.end_step(node);
-        driver.take_failure().map(|()| result)
+        driver.take_fatal_error().map(|()| result)
     }
 }
 

@@ -120,11 +120,12 @@ impl SavedSnapshot {
     #[must_use]
     pub fn compute_checksum(&self) -> u64 {
         let Members { voters, outgoing, learners } = self.members;
-        let nodes = |set: NodeSet| set.iter().flat_map(|node| [1, node.0]).chain([0]);
+        // Prefix each node with 1 and end each set with 0, so that the encoding is unambiguous.
+        let encode_nodes = |set: NodeSet| set.iter().flat_map(|node| [1, node.0]).chain([0]);
         let position = [self.last_index, self.last_term].into_iter().flat_map(u64::to_le_bytes);
-        let head: Vec<u8> =
-            position.chain([voters, outgoing, learners].into_iter().flat_map(nodes)).collect();
-        checksum(head.iter().chain(&self.data))
+        let header: Vec<u8> =
+            position.chain([voters, outgoing, learners].into_iter().flat_map(encode_nodes)).collect();
+        checksum(header.iter().chain(&self.data))
     }
 }
 
@@ -153,10 +154,11 @@ impl<C> Default for Saved<C> {
 }
 
 impl<C> Saved<C> {
-    /// Detects a storage that has lost part of what was written.
-    pub(super) fn check(&self, id: NodeId) -> Result<(), Error> {
-        let corrupt = |why| Err(Error::Corrupt(why));
+    /// Returns an error if the stored state is incomplete, inconsistent, or belongs to another node.
+    pub(super) fn validate(&self, id: NodeId) -> Result<(), Error> {
+        let corrupt = |reason| Err(Error::Corrupt(reason));
         let Some(snapshot) = &self.snapshot else {
+            // The first start always stores a snapshot, so any other state without one is incomplete.
             let is_new = self.hard_state == HardState::default() && self.entries.is_empty();
             return if is_new { Ok(()) } else { corrupt("there is a term or a log, but no snapshot".into()) };
         };
@@ -202,9 +204,9 @@ impl<C: Clone> Storage<C> for MemoryStorage<C> {
     fn write(&mut self, update: Update<'_, C>) -> Result<(), BoxError> {
         let Saved { hard_state, snapshot, entries } = &mut self.0;
         *hard_state = update.hard_state().unwrap_or(*hard_state);
-        if let Some(new) = update.snapshot() {
-            entries.retain(|(index, _)| *index > new.last_index);
-            *snapshot = Some(new.clone());
+        if let Some(new_snapshot) = update.snapshot() {
+            entries.retain(|(index, _)| *index > new_snapshot.last_index);
+            *snapshot = Some(new_snapshot.clone());
         }
         if let Some(from) = update.truncate_from() {
             while entries.pop_if(|(index, _)| *index >= from).is_some() {}

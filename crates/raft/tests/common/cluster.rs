@@ -1,65 +1,71 @@
-//! Servers and the letters between them, moved by hand: nothing happens unless a test says so.
+//! A manually driven test cluster. Timers fire and messages arrive only when a test asks for it.
 
 use whitewater_raft::{Config, Features, Index, NodeId, Role, Rules, Stored};
 
-use super::{Command, Effect, Letter, Server};
+use super::{Command, Effect, Envelope, Server};
 
-/// A server that is up, or the disk of one that is down.
+/// A running node, or the durable state of a crashed one.
 #[derive(Clone, Debug)]
-pub(crate) enum Place {
+pub(crate) enum NodeSlot {
     Up(Box<Server>),
     Down(Stored<Command>),
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    pub(crate) places: Vec<Place>,
-    pub(crate) letters: Vec<Letter>,
+    pub(crate) slots: Vec<NodeSlot>,
+    pub(crate) in_flight: Vec<Envelope>,
     pub(crate) entries_per_append: usize,
     pub(crate) snapshot_every: u64,
     rules: Rules<Command>,
     features: Features,
-    /// In how many pieces a snapshot is sent.
-    pieces: u32,
-    /// So many servers, the first ones, are the members at the beginning. The others know nobody.
-    founders: usize,
+    /// The number of chunks in which a snapshot is sent.
+    chunks: u32,
+    /// The number of initial voters, starting at n1. The other nodes start without a configuration.
+    initial_voters: usize,
 }
 
 impl Cluster {
-    /// A cluster that keeps its logs for ever.
+    /// A cluster that never compacts its logs.
     pub(crate) fn new(disks: Vec<Stored<Command>>, entries_per_append: usize, rules: Rules<Command>) -> Self {
-        Self::compacting(disks, entries_per_append, u64::MAX, rules)
+        Self::with_snapshots(disks, entries_per_append, u64::MAX, rules)
     }
 
-    pub(crate) fn compacting(
+    pub(crate) fn with_snapshots(
         disks: Vec<Stored<Command>>,
         entries_per_append: usize,
         snapshot_every: u64,
         rules: Rules<Command>,
     ) -> Self {
-        let founders = disks.len();
-        Self::changing(disks, entries_per_append, snapshot_every, rules, (Features::default(), founders))
+        let initial_voters = disks.len();
+        Self::with_features(
+            disks,
+            entries_per_append,
+            snapshot_every,
+            rules,
+            (Features::default(), initial_voters),
+        )
     }
 
-    /// A cluster with features, founded by so many of its servers.
-    pub(crate) fn changing(
+    /// A cluster with the given features and number of initial voters.
+    pub(crate) fn with_features(
         disks: Vec<Stored<Command>>,
         entries_per_append: usize,
         snapshot_every: u64,
         rules: Rules<Command>,
-        (features, founders): (Features, usize),
+        (features, initial_voters): (Features, usize),
     ) -> Self {
-        let places: Vec<Place> = disks.into_iter().map(Place::Down).collect();
-        let letters = Vec::new();
+        let slots: Vec<NodeSlot> = disks.into_iter().map(NodeSlot::Down).collect();
+        let in_flight = Vec::new();
         let mut cluster = Self {
-            places,
-            letters,
+            slots,
+            in_flight,
             entries_per_append,
             snapshot_every,
             rules,
             features,
-            pieces: 1,
-            founders,
+            chunks: 1,
+            initial_voters,
         };
         for id in cluster.ids() {
             cluster.restart(id);
@@ -67,103 +73,105 @@ impl Cluster {
         cluster
     }
 
-    /// The same cluster, with snapshots that are too large for one message.
-    pub(crate) fn in_pieces(mut self, pieces: u32) -> Self {
-        self.pieces = pieces;
-        for place in &mut self.places {
-            if let Place::Up(server) = place {
-                server.out.pieces = pieces;
+    /// Makes every node send its snapshots in this many chunks.
+    pub(crate) fn with_chunks(mut self, chunks: u32) -> Self {
+        self.chunks = chunks;
+        for slot in &mut self.slots {
+            if let NodeSlot::Up(server) = slot {
+                server.sink.chunks = chunks;
             }
         }
         self
     }
 
     pub(crate) fn ids(&self) -> Vec<NodeId> {
-        (0..u8::try_from(self.places.len()).unwrap()).map(NodeId).collect()
+        (0..u8::try_from(self.slots.len()).unwrap()).map(NodeId).collect()
     }
 
-    pub(crate) fn up(&self, id: NodeId) -> Option<&Server> {
-        match &self.places[usize::from(id.0)] {
-            Place::Up(server) => Some(server),
-            Place::Down(_) => None,
+    pub(crate) fn running(&self, id: NodeId) -> Option<&Server> {
+        match &self.slots[usize::from(id.0)] {
+            NodeSlot::Up(server) => Some(server),
+            NodeSlot::Down(_) => None,
         }
     }
 
-    /// What the disk of a server holds for good, whether it is up or down.
+    /// The durable state of a node, whether it is running or crashed.
     pub(crate) fn disk(&self, id: NodeId) -> &Stored<Command> {
-        match &self.places[usize::from(id.0)] {
-            Place::Up(server) => &server.out.disk.durable,
-            Place::Down(stored) => stored,
+        match &self.slots[usize::from(id.0)] {
+            NodeSlot::Up(server) => &server.sink.disk.durable,
+            NodeSlot::Down(stored) => stored,
         }
     }
 
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        let leads = |id: &NodeId| self.up(*id).is_some_and(|server| server.node.role() == Role::Leader);
-        let term = |id: &NodeId| self.up(*id).map(|server| server.node.current_term());
-        self.ids().into_iter().filter(leads).max_by_key(term)
+        let is_leader =
+            |id: &NodeId| self.running(*id).is_some_and(|server| server.node.role() == Role::Leader);
+        let term = |id: &NodeId| self.running(*id).map(|server| server.node.current_term());
+        self.ids().into_iter().filter(is_leader).max_by_key(term)
     }
 
-    /// Let something happen to a server, if it is up, and put what it sends on the wire.
+    /// Runs an event on a node, if it is up, and queues the messages that it sends.
     pub(crate) fn step<T>(&mut self, id: NodeId, event: impl FnOnce(&mut Server) -> T) -> Option<T> {
-        let Place::Up(server) = &mut self.places[usize::from(id.0)] else { return None };
+        let NodeSlot::Up(server) = &mut self.slots[usize::from(id.0)] else { return None };
         let result = event(server);
-        for effect in &server.out.effects {
-            if let Effect::Send(letter) = effect {
-                self.letters.push(letter.clone());
+        for effect in &server.sink.effects {
+            if let Effect::Send(envelope) = effect {
+                self.in_flight.push(envelope.clone());
             }
         }
         Some(result)
     }
 
-    /// Take a letter from the wire to its receiver, who may be down.
+    /// Delivers the queued message at `position` and returns its receiver. A crashed receiver drops it.
     pub(crate) fn deliver(&mut self, position: usize) -> NodeId {
-        let letter = self.letters.remove(position);
-        self.step(letter.to, |server| server.receive(letter.from.0 + 1, letter.message()));
-        letter.to
+        let envelope = self.in_flight.remove(position);
+        self.step(envelope.to, |server| server.receive(envelope.from.0 + 1, envelope.message()));
+        envelope.to
     }
 
-    /// Cut a server's power while the first few of its unsynced records have reached the disk.
-    pub(crate) fn crash(&mut self, id: NodeId, survivors: usize) -> usize {
-        let place = &mut self.places[usize::from(id.0)];
-        let Place::Up(server) = place else { return 0 };
-        let lost = server.out.disk.crash(survivors);
-        *place = Place::Down(server.out.disk.durable.clone());
+    /// Crashes a node. Its first few unsynced records reach the disk. Returns how many are lost.
+    pub(crate) fn crash(&mut self, id: NodeId, surviving_records: usize) -> usize {
+        let slot = &mut self.slots[usize::from(id.0)];
+        let NodeSlot::Up(server) = slot else { return 0 };
+        let lost = server.sink.disk.crash(surviving_records);
+        *slot = NodeSlot::Down(server.sink.disk.durable.clone());
         lost
     }
 
     pub(crate) fn restart(&mut self, id: NodeId) {
-        let founders = &self.ids()[..self.founders];
-        let voters = if founders.contains(&id) { founders.to_vec() } else { Vec::new() };
-        let place = &mut self.places[usize::from(id.0)];
-        if let Place::Down(stored) = place {
+        let initial_voters = &self.ids()[..self.initial_voters];
+        let voters = if initial_voters.contains(&id) { initial_voters.to_vec() } else { Vec::new() };
+        let slot = &mut self.slots[usize::from(id.0)];
+        if let NodeSlot::Down(stored) = slot {
             let (entries_per_append, snapshot_every) = (self.entries_per_append, self.snapshot_every);
             let config = Config { id, voters, entries_per_append, snapshot_every };
             let mut server = Server::start_with(self.features, config, self.rules, stored.clone());
-            server.out.pieces = self.pieces;
-            *place = Place::Up(Box::new(server));
+            server.sink.chunks = self.chunks;
+            *slot = NodeSlot::Up(Box::new(server));
         }
     }
 
-    /// Deliver all there is and let all disks finish, until nothing moves. Shows each step to `seen`.
-    pub(crate) fn settle(&mut self, mut seen: impl FnMut(&Self, NodeId)) {
+    /// Delivers all messages and completes all syncs until the cluster is idle, calling the callback
+    /// after each step.
+    pub(crate) fn run_until_idle(&mut self, mut on_step: impl FnMut(&Self, NodeId)) {
         for _ in 0..100_000 {
-            if !self.letters.is_empty() {
+            if !self.in_flight.is_empty() {
                 let id = self.deliver(0);
-                seen(self, id);
+                on_step(self, id);
             } else if let Some(id) = self.ids().into_iter().find(|id| self.finish_sync(*id)) {
-                seen(self, id);
+                on_step(self, id);
             } else {
                 return;
             }
         }
-        panic!("the cluster talks without end; the last letter was {:?}", self.letters.last());
+        panic!("the cluster talks without end; the last letter was {:?}", self.in_flight.last());
     }
 
     pub(crate) fn finish_sync(&mut self, id: NodeId) -> bool {
-        self.step(id, Server::durable).unwrap_or(false)
+        self.step(id, Server::finish_sync).unwrap_or(false)
     }
 
     pub(crate) fn commit_indexes(&self) -> Vec<Option<Index>> {
-        self.ids().iter().map(|id| self.up(*id).map(|server| server.node.commit_index())).collect()
+        self.ids().iter().map(|id| self.running(*id).map(|server| server.node.commit_index())).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! A disk that can be cut off: it carries records out in order, and a crash takes the last of them.
+//! A test disk that applies write records in order. A crash loses a suffix of the unsynced ones.
 
 use std::collections::VecDeque;
 
@@ -8,23 +8,23 @@ use super::Command;
 
 /// A record that owns its entries.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Written {
+pub(crate) struct WriteRecord {
     pub(crate) hard_state: Option<HardState>,
     pub(crate) snapshot: Option<Snapshot>,
     pub(crate) suffix: Option<(Index, Vec<Entry<Command>>)>,
 }
 
-impl Written {
+impl WriteRecord {
     pub(crate) fn new(record: Record<'_, Command>) -> Self {
         let suffix = record.suffix.map(|Suffix { from, entries }| (from, entries.to_vec()));
         Self { hard_state: record.hard_state, snapshot: record.snapshot, suffix }
     }
 
-    /// The hard state, then the snapshot, then the end of the log.
-    pub(crate) fn carry_out(&self, stored: &mut Stored<Command>) {
+    /// Applies the record: first the hard state, then the snapshot, then the log suffix.
+    pub(crate) fn apply_to(&self, stored: &mut Stored<Command>) {
         stored.hard_state = self.hard_state.unwrap_or(stored.hard_state);
         if let Some(snapshot) = self.snapshot {
-            begin_after(stored, snapshot);
+            store_snapshot(stored, snapshot);
         }
         if let Some((from, entries)) = &self.suffix {
             let (first, last) = (stored.snapshot.last_index + 1, last_index(stored));
@@ -35,14 +35,14 @@ impl Written {
     }
 }
 
-/// The last index of which a disk knows.
+/// The last log index in the stored state, including the snapshot.
 pub(crate) fn last_index(stored: &Stored<Command>) -> Index {
     stored.snapshot.last_index + stored.entries.len() as Index
 }
 
-/// A snapshot takes the place of the entries up to its last. One that is lower than the present one, or lies beyond the
-/// end of the log, leaves no entry.
-fn begin_after(stored: &mut Stored<Command>, snapshot: Snapshot) {
+/// Replaces the entries up to the snapshot's last index with the snapshot. If it is older than the
+/// current snapshot, or past the end of the log, all entries are discarded.
+fn store_snapshot(stored: &mut Stored<Command>, snapshot: Snapshot) {
     let covered = snapshot.last_index.checked_sub(stored.snapshot.last_index);
     match covered.map(|covered| usize::try_from(covered).unwrap()) {
         Some(covered) if covered <= stored.entries.len() => drop(stored.entries.drain(..covered)),
@@ -51,13 +51,13 @@ fn begin_after(stored: &mut Stored<Command>, snapshot: Snapshot) {
     stored.snapshot = snapshot;
 }
 
-/// What the disk holds for good, what a crash may still take, and which syncs are under way.
+/// The durable state, the unsynced records that a crash may lose, and the syncs in progress.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
     pub(crate) durable: Stored<Command>,
-    pub(crate) unsynced: VecDeque<Written>,
-    written: usize,
-    syncs: VecDeque<(usize, Index)>,
+    pub(crate) unsynced: VecDeque<WriteRecord>,
+    records_written: usize,
+    pending_syncs: VecDeque<(usize, Index)>,
 }
 
 impl Disk {
@@ -65,45 +65,45 @@ impl Disk {
         Self { durable, ..Self::default() }
     }
 
-    pub(crate) fn write(&mut self, record: Written) {
+    pub(crate) fn write(&mut self, record: WriteRecord) {
         self.unsynced.push_back(record);
-        self.written += 1;
+        self.records_written += 1;
     }
 
     pub(crate) fn sync(&mut self) {
-        self.sync_up_to(self.written);
+        self.sync_up_to(self.records_written);
     }
 
     pub(crate) fn sync_async(&mut self, up_to: Index) {
-        self.syncs.push_back((self.written, up_to));
+        self.pending_syncs.push_back((self.records_written, up_to));
     }
 
-    fn sync_up_to(&mut self, record: usize) {
-        while self.written - self.unsynced.len() < record {
-            self.unsynced.pop_front().unwrap().carry_out(&mut self.durable);
+    fn sync_up_to(&mut self, record_count: usize) {
+        while self.records_written - self.unsynced.len() < record_count {
+            self.unsynced.pop_front().unwrap().apply_to(&mut self.durable);
         }
     }
 
-    /// The oldest asynchronous sync is done.
+    /// Completes the oldest asynchronous sync, and returns the log index that it covers.
     pub(crate) fn finish_sync(&mut self) -> Option<Index> {
-        let (record, up_to) = self.syncs.pop_front()?;
-        self.sync_up_to(record);
+        let (record_count, up_to) = self.pending_syncs.pop_front()?;
+        self.sync_up_to(record_count);
         Some(up_to)
     }
 
-    /// Power off: of the unsynced records the first few may have reached the disk. Says how many are lost.
-    pub(crate) fn crash(&mut self, survivors: usize) -> usize {
-        let survivors = survivors.min(self.unsynced.len());
-        self.sync_up_to(self.written - self.unsynced.len() + survivors);
+    /// Simulates power loss. The first few unsynced records reach the disk. Returns how many are lost.
+    pub(crate) fn crash(&mut self, surviving_records: usize) -> usize {
+        let surviving_records = surviving_records.min(self.unsynced.len());
+        self.sync_up_to(self.records_written - self.unsynced.len() + surviving_records);
         let lost = self.unsynced.len();
         *self = Self::new(self.durable.clone());
         lost
     }
 
-    /// What the disk will hold when all that is written has reached it.
-    pub(crate) fn in_the_end(&self) -> Stored<Command> {
+    /// The state that the disk will have once all written records are synced.
+    pub(crate) fn state_after_sync(&self) -> Stored<Command> {
         let mut stored = self.durable.clone();
-        self.unsynced.iter().for_each(|record| record.carry_out(&mut stored));
+        self.unsynced.iter().for_each(|record| record.apply_to(&mut stored));
         stored
     }
 }

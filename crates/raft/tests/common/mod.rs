@@ -1,8 +1,8 @@
-//! What the tests share: a disk that can be cut off, a sink that judges what is sent, servers and a cluster.
+//! Shared test harness: a crashable disk, a checking effect sink, test nodes and a cluster.
 //!
-//! The sink is strict in every test: a message with a term, a vote or an acknowledgement that its sender's disk
-//! does not hold fails the test, and so does a timer that does not fit the role, an entry that is applied out of
-//! order, and a step after which the disk is not about to hold what the node does.
+//! The harness fails any test in which a node sends a term, vote or acknowledgement that is not
+//! durable, runs a timer that does not fit its role, applies an entry out of order, or ends a step
+//! without writing all its changes to disk.
 #![allow(dead_code, reason = "every test target includes this module and uses its own part of it")]
 
 pub(crate) mod cluster;
@@ -11,8 +11,8 @@ pub(crate) mod machine;
 pub(crate) mod members;
 pub(crate) mod notation;
 
-use disk::{Disk, Written, last_index};
-use machine::Machine;
+use disk::{Disk, WriteRecord, last_index};
+use machine::TestStateMachine;
 use whitewater_raft::{
     Body, Config, Effects, Entry, Extension, Features, HardState, Index, Members, Message, Node, NodeId,
     Reason, Record, Refused, Role, Rules, Snapshot, Stored, Term, Timer, Verdict,
@@ -20,16 +20,16 @@ use whitewater_raft::{
 
 pub(crate) type Command = String;
 
-/// A message that owns its entries: `message` has none.
+/// An addressed message that owns its entries. They are stored in `entries`, not in `message`.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Letter {
+pub(crate) struct Envelope {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) message: Message<'static, Command>,
     pub(crate) entries: Vec<Entry<Command>>,
 }
 
-impl Letter {
+impl Envelope {
     pub(crate) fn new(from: NodeId, to: NodeId, message: Message<'_, Command>) -> Self {
         let mut entries = Vec::new();
         let body = match message.body {
@@ -59,10 +59,10 @@ impl Letter {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Effect {
-    Write(Written),
+    Write(WriteRecord),
     Sync,
     SyncAsync(Index),
-    Send(Letter),
+    Send(Envelope),
     SetTimer(Timer, Reason),
     CancelTimer(Timer),
     Apply(Index, Entry<Command>),
@@ -73,31 +73,39 @@ pub(crate) enum Effect {
     Restore(Snapshot),
 }
 
-/// Records effects and holds them against the disk.
+/// Records a node's effects, and checks them against its durable state.
 #[derive(Clone, Debug)]
-pub(crate) struct Sink {
+pub(crate) struct EffectSink {
     pub(crate) id: NodeId,
     pub(crate) disk: Disk,
-    pub(crate) machine: Machine,
+    pub(crate) machine: TestStateMachine,
     pub(crate) effects: Vec<Effect>,
     pub(crate) timers: Vec<Timer>,
-    /// In how many pieces a snapshot is sent.
-    pub(crate) pieces: u32,
-    /// The pieces of the state that arrives.
-    kept: Vec<(Snapshot, u32)>,
+    /// The number of chunks in which a snapshot is sent.
+    pub(crate) chunks: u32,
+    /// The chunks received so far of an incoming snapshot.
+    received_chunks: Vec<(Snapshot, u32)>,
 }
 
-impl Sink {
+impl EffectSink {
     pub(crate) fn new(id: NodeId, durable: Stored<Command>) -> Self {
-        let (disk, machine) = (Disk::new(durable), Machine::default());
-        Self { id, disk, machine, effects: Vec::new(), timers: Vec::new(), pieces: 1, kept: Vec::new() }
+        let (disk, machine) = (Disk::new(durable), TestStateMachine::default());
+        Self {
+            id,
+            disk,
+            machine,
+            effects: Vec::new(),
+            timers: Vec::new(),
+            chunks: 1,
+            received_chunks: Vec::new(),
+        }
     }
 
-    /// §5.1, figure 2: what a message says about its sender is durable.
-    fn judge(&self, to: NodeId, message: &Message<'_, Command>) {
+    /// Asserts that the term, vote and log that a message claims are durable (§5.1, figure 2).
+    fn assert_durable(&self, to: NodeId, message: &Message<'_, Command>) {
         let HardState { current_term, voted_for } = self.disk.durable.hard_state;
         assert_eq!(message.term, current_term, "{} sends a term that is not durable: {message:?}", self.id);
-        let held = last_index(&self.disk.durable);
+        let durable_index = last_index(&self.disk.durable);
         match message.body {
             Body::RequestVote { .. } | Body::Extension(Extension::TransferVote { .. }) => {
                 assert_eq!(voted_for, Some(self.id), "{} campaigns, its own vote is not durable", self.id);
@@ -106,7 +114,11 @@ impl Sink {
                 assert!(!granted || voted_for == Some(to), "{} grants, its vote is not durable", self.id);
             }
             Body::AppendEntriesReply(Verdict::Accepted { match_index }) => {
-                assert!(match_index <= held, "{} acknowledges {match_index}, durable is {held}", self.id);
+                assert!(
+                    match_index <= durable_index,
+                    "{} acknowledges {match_index}, durable is {durable_index}",
+                    self.id
+                );
             }
             Body::AppendEntriesReply(Verdict::Rejected { .. })
             | Body::AppendEntries { .. }
@@ -116,11 +128,11 @@ impl Sink {
     }
 }
 
-impl Effects<Command> for Sink {
+impl Effects<Command> for EffectSink {
     fn write(&mut self, record: Record<'_, Command>) {
-        let written = Written::new(record);
-        self.disk.write(written.clone());
-        self.effects.push(Effect::Write(written));
+        let write = WriteRecord::new(record);
+        self.disk.write(write.clone());
+        self.effects.push(Effect::Write(write));
     }
 
     fn sync(&mut self) {
@@ -134,8 +146,8 @@ impl Effects<Command> for Sink {
     }
 
     fn send(&mut self, to: NodeId, message: Message<'_, Command>) {
-        self.judge(to, &message);
-        self.effects.push(Effect::Send(Letter::new(self.id, to, message)));
+        self.assert_durable(to, &message);
+        self.effects.push(Effect::Send(Envelope::new(self.id, to, message)));
     }
 
     fn set_timer(&mut self, timer: Timer, reason: Reason) {
@@ -162,22 +174,27 @@ impl Effects<Command> for Sink {
     }
 
     fn pieces(&self, _: &Snapshot) -> u32 {
-        self.pieces
+        self.chunks
     }
 
-    fn keep_piece(&mut self, snapshot: &Snapshot, piece: u32) {
-        if piece == 0 {
-            self.kept.clear();
+    fn keep_piece(&mut self, snapshot: &Snapshot, chunk: u32) {
+        if chunk == 0 {
+            self.received_chunks.clear();
         }
-        self.kept.push((*snapshot, piece));
+        self.received_chunks.push((*snapshot, chunk));
     }
 
     fn restore(&mut self, snapshot: &Snapshot) {
         assert_eq!(self.disk.durable.snapshot, *snapshot, "{} restores what is not durable", self.id);
-        let whole: Vec<_> = (0..self.pieces).map(|piece| (*snapshot, piece)).collect();
-        assert!(self.kept.is_empty() || self.kept == whole, "{} restores {:?}", self.id, self.kept);
-        self.kept.clear();
-        self.machine = Machine::of(snapshot);
+        let all_chunks: Vec<_> = (0..self.chunks).map(|chunk| (*snapshot, chunk)).collect();
+        assert!(
+            self.received_chunks.is_empty() || self.received_chunks == all_chunks,
+            "{} restores {:?}",
+            self.id,
+            self.received_chunks
+        );
+        self.received_chunks.clear();
+        self.machine = TestStateMachine::from_snapshot(snapshot);
         self.effects.push(Effect::Restore(*snapshot));
     }
 
@@ -189,34 +206,34 @@ impl Effects<Command> for Sink {
         self.effects.push(Effect::Read(token, outcome));
     }
 
-    fn transferred(&mut self, to: NodeId, is_over: bool) {
-        self.effects.push(Effect::Transferred(to, is_over));
+    fn transferred(&mut self, to: NodeId, succeeded: bool) {
+        self.effects.push(Effect::Transferred(to, succeeded));
     }
 
     fn members(&self, command: &Command) -> Option<Members> {
-        members::parse(command)
+        members::parse_members(command)
     }
 
     fn command(&self, members: &Members) -> Option<Command> {
-        Some(members::show(members))
+        Some(members::format_members(members))
     }
 
     fn snapshot_with(&mut self, members: &Members) -> u64 {
-        let name = members::attach(self.machine.state, members);
-        self.effects.push(Effect::Snapshot(name));
-        name
+        let packed = members::pack_snapshot(self.machine.state, members);
+        self.effects.push(Effect::Snapshot(packed));
+        packed
     }
 
     fn members_of(&self, snapshot: &Snapshot) -> Option<Members> {
-        members::of(snapshot)
+        members::from_snapshot(snapshot)
     }
 }
 
-/// One node with its sink. `out.effects` holds what the last step did.
+/// A node under test, with the sink that holds the effects of its last step.
 #[derive(Clone, Debug)]
 pub(crate) struct Server {
     pub(crate) node: Node<Command>,
-    pub(crate) out: Sink,
+    pub(crate) sink: EffectSink,
 }
 
 impl Server {
@@ -230,105 +247,110 @@ impl Server {
         rules: Rules<Command>,
         stored: Stored<Command>,
     ) -> Self {
-        let mut out = Sink::new(config.id, stored.clone());
-        let node = Node::start_with(features, 0, config, rules, stored, &mut out);
-        Self { node, out }
+        let mut sink = EffectSink::new(config.id, stored.clone());
+        let node = Node::start_with(features, 0, config, rules, stored, &mut sink);
+        Self { node, sink }
     }
 
-    /// n1 of so many voters, in the term of its last entry, with no-ops of these terms in its log.
+    /// Starts n1 with a log of no-ops of these terms. Its current term is that of its last entry.
     pub(crate) fn with_log(voters: u8, terms: &[Term]) -> Self {
         Self::at_term(voters, terms, terms.last().copied().unwrap_or(0))
     }
 
-    /// The same in a term of its own, in which it has not voted.
+    /// Like `with_log`, but in the given term, without a vote.
     pub(crate) fn at_term(voters: u8, terms: &[Term], current_term: Term) -> Self {
         let hard_state = HardState { current_term, voted_for: None };
         let stored = Stored { hard_state, entries: no_ops(terms), ..Stored::default() };
         Self::start(config(1, voters), Rules::PAPER, stored)
     }
 
-    /// n1 has campaigned in the next term.
+    /// Starts n1 and makes it a candidate in the next term.
     pub(crate) fn candidate(voters: u8, terms: &[Term]) -> Self {
         let mut server = Self::with_log(voters, terms);
         server.timeout();
         server
     }
 
-    /// n1 has won the next term with the votes of n2, n3 ..., and its no-op is durable at home.
+    /// Starts n1 and elects it in the next term with the votes of n2, n3, ... Its no-op is durable.
     pub(crate) fn leader(voters: u8, terms: &[Term]) -> Self {
         let mut server = Self::candidate(voters, terms);
         let term = server.node.current_term();
         for voter in 2..=voters / 2 + 1 {
-            server.receive(voter, vote(term, true));
+            server.receive(voter, vote_reply(term, true));
         }
-        server.durable();
+        server.finish_sync();
         assert_eq!(server.node.role(), Role::Leader);
         server
     }
 
     pub(crate) fn timeout(&mut self) {
-        self.step(|node, out| node.election_timeout(out));
+        self.step(|node, sink| node.election_timeout(sink));
     }
 
     pub(crate) fn heartbeat(&mut self) {
-        self.step(|node, out| node.heartbeat_timeout(out));
+        self.step(|node, sink| node.heartbeat_timeout(sink));
     }
 
     pub(crate) fn compact(&mut self) {
-        self.step(|node, out| node.compact(out));
+        self.step(|node, sink| node.compact(sink));
     }
 
     pub(crate) fn receive(&mut self, from: u8, message: Message<'_, Command>) {
-        self.step(|node, out| node.receive(n(from), message, out));
+        self.step(|node, sink| node.receive(n(from), message, sink));
     }
 
     pub(crate) fn request(&mut self, command: &str) -> Result<Index, Refused> {
-        self.step(|node, out| node.request(command.to_owned(), out))
+        self.step(|node, sink| node.request(command.to_owned(), sink))
     }
 
-    /// The oldest asynchronous sync comes back; says whether there was one.
-    pub(crate) fn durable(&mut self) -> bool {
-        self.out.effects.clear();
-        let up_to = self.out.disk.finish_sync();
+    /// Completes the oldest asynchronous sync. Returns whether there was one.
+    pub(crate) fn finish_sync(&mut self) -> bool {
+        self.sink.effects.clear();
+        let up_to = self.sink.disk.finish_sync();
         if let Some(up_to) = up_to {
-            self.step(|node, out| node.durable(up_to, out));
+            self.step(|node, sink| node.durable(up_to, sink));
         }
         up_to.is_some()
     }
 
-    pub(crate) fn step<T>(&mut self, event: impl FnOnce(&mut Node<Command>, &mut Sink) -> T) -> T {
-        self.out.effects.clear();
-        let result = event(&mut self.node, &mut self.out);
-        let due = if self.node.role() == Role::Leader { Timer::Heartbeat } else { Timer::Election };
-        assert_eq!(self.out.timers, [due], "{} is a {:?}", self.out.id, self.node.role());
-        assert_eq!(self.node.hard_state(), self.out.disk.durable.hard_state, "a step ends durable");
-        assert_eq!(self.stored(), self.out.disk.in_the_end(), "a step writes all that it changes");
+    pub(crate) fn step<T>(&mut self, event: impl FnOnce(&mut Node<Command>, &mut EffectSink) -> T) -> T {
+        self.sink.effects.clear();
+        let result = event(&mut self.node, &mut self.sink);
+        let expected_timer =
+            if self.node.role() == Role::Leader { Timer::Heartbeat } else { Timer::Election };
+        assert_eq!(self.sink.timers, [expected_timer], "{} is a {:?}", self.sink.id, self.node.role());
+        assert_eq!(self.node.hard_state(), self.sink.disk.durable.hard_state, "a step ends durable");
+        assert_eq!(
+            self.expected_stored(),
+            self.sink.disk.state_after_sync(),
+            "a step writes all that it changes"
+        );
         result
     }
 
-    /// What the node would want to find on its disk.
-    fn stored(&self) -> Stored<Command> {
+    /// The node's in-memory state that should be on its disk.
+    fn expected_stored(&self) -> Stored<Command> {
         let log = self.node.log();
         let (hard_state, snapshot) = (self.node.hard_state(), *log.snapshot());
         Stored { hard_state, snapshot, entries: log.suffix(1).to_vec() }
     }
 
-    /// What the last step did, in compact notation.
-    pub(crate) fn did(&self) -> Vec<String> {
-        self.out.effects.iter().map(ToString::to_string).collect()
+    /// The effects of the last step, in compact notation.
+    pub(crate) fn effects(&self) -> Vec<String> {
+        self.sink.effects.iter().map(ToString::to_string).collect()
     }
 
-    /// What the last step sent.
+    /// The messages that the last step sent, in compact notation.
     pub(crate) fn sent(&self) -> Vec<String> {
-        self.did().into_iter().filter(|effect| effect.starts_with("->")).collect()
+        self.effects().into_iter().filter(|effect| effect.starts_with("->")).collect()
     }
 
-    pub(crate) fn terms(&self) -> Vec<Term> {
+    pub(crate) fn log_terms(&self) -> Vec<Term> {
         self.node.log().suffix(1).iter().map(|entry| entry.term).collect()
     }
 }
 
-/// The server that is called `n1`, `n2` ...
+/// The id of node n1, n2, ...
 pub(crate) fn n(number: u8) -> NodeId {
     NodeId(number - 1)
 }
@@ -342,11 +364,15 @@ pub(crate) fn no_ops(terms: &[Term]) -> Vec<Entry<Command>> {
     terms.iter().map(|term| Entry { term: *term, command: None }).collect()
 }
 
-pub(crate) fn ask(term: Term, last_log_index: Index, last_log_term: Term) -> Message<'static, Command> {
+pub(crate) fn request_vote(
+    term: Term,
+    last_log_index: Index,
+    last_log_term: Term,
+) -> Message<'static, Command> {
     Message { term, body: Body::RequestVote { last_log_index, last_log_term } }
 }
 
-pub(crate) fn vote(term: Term, granted: bool) -> Message<'static, Command> {
+pub(crate) fn vote_reply(term: Term, granted: bool) -> Message<'static, Command> {
     Message { term, body: Body::RequestVoteReply { granted } }
 }
 
@@ -359,12 +385,12 @@ pub(crate) fn append(
     Message { term, body: append_body(prev_log_index, prev_log_term, entries, leader_commit) }
 }
 
-/// A snapshot after no-ops of the terms that are the digits of `state`.
+/// Builds a snapshot. By convention, the digits of `state` are the terms of the no-ops it covers.
 pub(crate) fn snapshot(last_index: Index, last_term: Term, state: u64) -> Snapshot {
     Snapshot { last_index, last_term, state }
 }
 
-pub(crate) fn install(term: Term, snapshot: Snapshot) -> Message<'static, Command> {
+pub(crate) fn install_snapshot(term: Term, snapshot: Snapshot) -> Message<'static, Command> {
     Message { term, body: Body::InstallSnapshot(snapshot) }
 }
 

@@ -1,8 +1,8 @@
 //! The compact notation of effects, messages and nodes, for golden scripts and for readable assertions.
 //!
-//! `3@2` is index 3 in term 2, `Accepted@2` a message of term 2, `[1 2:x]` a no-op of term 1 and then the
-//! command x of term 2. `3@2:112` is a snapshot up to index 3 in term 2, of state 112. If the members can change, they
-//! follow the state.
+//! `3@2` is index 3 in term 2, and `Accepted@2` is a message of term 2. `[1 2:x]` is a no-op of
+//! term 1 followed by command x of term 2. `3@2:112` is a snapshot up to index 3 in term 2, with
+//! state 112. If membership changes are enabled, the configuration follows the state.
 
 use std::fmt;
 
@@ -10,8 +10,8 @@ use whitewater_raft::{
     Body, Entry, Extension, HardState, Message, Node, NodeId, Role, Snapshot, Term, Timer, Verdict,
 };
 
-use super::disk::Written;
-use super::{Command, Effect, Letter, members};
+use super::disk::WriteRecord;
+use super::{Command, Effect, Envelope, members};
 
 pub(crate) fn entry(entry: &Entry<Command>) -> String {
     match &entry.command {
@@ -58,7 +58,7 @@ pub(crate) fn message(message: &Message<'_, Command>) -> String {
             entries(list)
         ),
         Body::InstallSnapshot(ref sent) => format!("InstallSnapshot@{term} {}", snapshot(sent)),
-        Body::AppendEntriesReply(ref answer) => verdict(term, answer),
+        Body::AppendEntriesReply(ref reply) => verdict(term, reply),
         Body::Extension(Extension::PreVote { last_log_index, last_log_term }) => {
             format!("PreVote@{term} last={last_log_index}@{last_log_term}")
         }
@@ -67,23 +67,24 @@ pub(crate) fn message(message: &Message<'_, Command>) -> String {
 }
 
 fn snapshot(Snapshot { last_index, last_term, state }: &Snapshot) -> String {
-    format!("{last_index}@{last_term}:{}", state_of(*state))
+    format!("{last_index}@{last_term}:{}", format_state(*state))
 }
 
-fn state_of(name: u64) -> String {
-    let (state, members) = members::detach(name);
-    members.map_or(state.to_string(), |members| format!("{state} {}", members::show(&members)))
+fn format_state(packed: u64) -> String {
+    let (state, members) = members::unpack_snapshot(packed);
+    members.map_or(state.to_string(), |members| format!("{state} {}", members::format_members(&members)))
 }
 
-fn write(record: &Written) -> String {
-    let hard = record.hard_state.as_ref().map(hard_state);
-    let taken = record.snapshot.as_ref().map(|taken| format!("snapshot={}", snapshot(taken)));
+fn format_write(record: &WriteRecord) -> String {
+    let hard_state_text = record.hard_state.as_ref().map(hard_state);
+    let snapshot_part =
+        record.snapshot.as_ref().map(|snapshot_part| format!("snapshot={}", snapshot(snapshot_part)));
     let suffix = record.suffix.as_ref().map(|(from, list)| format!("log[{from}..]={}", entries(list)));
-    let parts: Vec<String> = hard.into_iter().chain(taken).chain(suffix).collect();
+    let parts: Vec<String> = hard_state_text.into_iter().chain(snapshot_part).chain(suffix).collect();
     format!("write {}", parts.join(" "))
 }
 
-impl fmt::Display for Letter {
+impl fmt::Display for Envelope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "-> {} {}", self.to, message(&self.message()))
     }
@@ -92,23 +93,23 @@ impl fmt::Display for Letter {
 impl fmt::Display for Effect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Effect::Write(record) => f.write_str(&write(record)),
+            Effect::Write(record) => f.write_str(&format_write(record)),
             Effect::Sync => f.write_str("sync"),
             Effect::SyncAsync(up_to) => write!(f, "sync_async {up_to}"),
-            Effect::Send(letter) => letter.fmt(f),
-            Effect::SetTimer(which, reason) => write!(f, "set {} ({reason:?})", timer(*which)),
-            Effect::CancelTimer(which) => write!(f, "cancel {}", timer(*which)),
+            Effect::Send(envelope) => envelope.fmt(f),
+            Effect::SetTimer(kind, reason) => write!(f, "set {} ({reason:?})", timer(*kind)),
+            Effect::CancelTimer(kind) => write!(f, "cancel {}", timer(*kind)),
             Effect::Apply(index, applied) => write!(f, "apply {index} {}", entry(applied)),
             Effect::Reply(index, command) => write!(f, "reply {index} {command}"),
             Effect::Read(token, outcome) => write!(f, "read {token} {outcome:?}"),
-            Effect::Transferred(to, is_over) => write!(f, "transferred {to} {is_over}"),
-            Effect::Snapshot(state) => write!(f, "snapshot {}", state_of(*state)),
-            Effect::Restore(taken) => write!(f, "restore {}", snapshot(taken)),
+            Effect::Transferred(to, succeeded) => write!(f, "transferred {to} {succeeded}"),
+            Effect::Snapshot(state) => write!(f, "snapshot {}", format_state(*state)),
+            Effect::Restore(restored) => write!(f, "restore {}", snapshot(restored)),
         }
     }
 }
 
-/// `n1@2 leader last=3@2 commit=2`, and `snapshot=1@1:1` if the log begins after one.
+/// Formats a node as `n1@2 leader last=3@2 commit=2`, plus `snapshot=1@1:1` if it has a snapshot.
 pub(crate) fn node(id: NodeId, node: &Node<Command>) -> String {
     let role = match node.role() {
         Role::Follower => "follower",
@@ -116,16 +117,16 @@ pub(crate) fn node(id: NodeId, node: &Node<Command>) -> String {
         Role::Leader => "leader",
     };
     let (index, term) = (node.log().last_index(), node.log().last_term());
-    let begins_after = match node.log().snapshot() {
+    let snapshot_text = match node.log().snapshot() {
         Snapshot { last_index: 0, .. } => String::new(),
-        taken => format!(" snapshot={}", snapshot(taken)),
+        latest => format!(" snapshot={}", snapshot(latest)),
     };
     let (current_term, commit) = (node.current_term(), node.commit_index());
-    format!("{id}@{current_term} {role} last={index}@{term} commit={commit}{begins_after}")
+    format!("{id}@{current_term} {role} last={index}@{term} commit={commit}{snapshot_text}")
 }
 
-/// `n2 match=3 next=4 Replicate`
+/// Formats a follower's progress as `n2 match=3 next=4 Replicate`.
 pub(crate) fn progress(leader: &Node<Command>, peer: NodeId) -> Option<String> {
-    let known = leader.progress(peer)?;
-    Some(format!("{peer} match={} next={} {:?}", known.match_index, known.next_index, known.mode))
+    let progress = leader.progress(peer)?;
+    Some(format!("{peer} match={} next={} {:?}", progress.match_index, progress.next_index, progress.mode))
 }

@@ -1,5 +1,5 @@
-//! The extended Raft paper, one test for each sentence that binds a server: figure 2, §5.1 to §5.4.2, §7 and §8 as far
-//! as it is built, and figures 7 and 8 played by hand. The name of a test is the claim.
+//! Conformance tests for the extended Raft paper, one per rule: figure 2, §5.1 to §5.4.2, the
+//! implemented parts of §7 and §8, and figures 7 and 8. Each test's name states the rule.
 #![expect(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
 #[path = "../common/mod.rs"]
@@ -9,8 +9,8 @@ mod commitment;
 mod durability;
 mod election;
 mod figures;
-mod pieces;
+mod invalid_input;
 mod replication;
-mod sanity;
+mod snapshot_chunks;
 mod snapshots;
 mod terms;

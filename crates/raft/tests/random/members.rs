@@ -1,107 +1,124 @@
-//! The same water for clusters whose members change.
+//! Randomised tests with membership changes.
 
-use whitewater_raft::{Features, Members, NodeSet, Placed, Rules, State, Stored, Time, Unchanged};
+use whitewater_raft::{
+    Features, IndexedMembers, Members, MembershipError, NodeSet, Rules, State, Stored, Time,
+};
 
 use crate::common::cluster::Cluster;
 use crate::common::{Command, Server};
-use crate::{Dice, Rapids, Seen, ride};
+use crate::{Coverage, Rng, Simulation, simulate};
 
 const SERVERS: usize = 6;
 
-/// The first one to four servers found the cluster. Time stands still, so nobody ignores a candidate.
-fn run(seed: u64, rules: Rules<Command>, single_changes: bool) -> Result<Seen, String> {
+/// Runs one seed with one to four initial voters. The clock does not advance, so no node ignores
+/// a candidate.
+fn run(seed: u64, rules: Rules<Command>, single_changes: bool) -> Result<Coverage, String> {
     let mut features = Features::default();
     (features.check_quorum, features.members, features.single_changes) = (true, true, single_changes);
     features.election_timeout_max = Time::MAX;
-    let mut dice = Dice(seed);
-    features.pre_vote = dice.roll(2) == 0;
-    let (founders, snapshot_every) = (1 + dice.roll(4), [2, 5, u64::MAX][dice.roll(3)]);
+    let mut rng = Rng(seed);
+    features.pre_vote = rng.below(2) == 0;
+    let (initial_voters, snapshot_every) = (1 + rng.below(4), [2, 5, u64::MAX][rng.below(3)]);
     let disks = vec![Stored::default(); SERVERS];
-    let cluster = Cluster::changing(disks, 1 + dice.roll(3), snapshot_every, rules, (features, founders));
-    ride(seed, Rapids::with(cluster, dice), Rapids::happen_or_change, Rapids::progress_and_change)
+    let cluster =
+        Cluster::with_features(disks, 1 + rng.below(3), snapshot_every, rules, (features, initial_voters));
+    simulate(
+        seed,
+        Simulation::from_cluster(cluster, rng),
+        Simulation::random_event_or_change,
+        Simulation::check_liveness_and_change,
+    )
 }
 
-impl Rapids {
-    fn happen_or_change(&mut self) {
-        if self.dice.roll(40) > 0 {
-            return self.happen();
+impl Simulation {
+    fn random_event_or_change(&mut self) {
+        if self.rng.below(40) > 0 {
+            return self.random_event();
         }
-        let id = self.cluster.leader().unwrap_or_else(|| self.server());
-        let (voters, learners) = self.members();
+        let id = self.cluster.leader().unwrap_or_else(|| self.random_node());
+        let (voters, learners) = self.random_members();
         self.step(id, |server| {
-            let _ = server.change(voters, learners);
+            let _ = server.change_members(voters, learners);
         });
     }
 
-    /// Half of the servers vote, and some of the others learn.
-    fn members(&mut self) -> (NodeSet, NodeSet) {
+    /// Picks a random configuration: about half of the nodes are voters, and some others are learners.
+    fn random_members(&mut self) -> (NodeSet, NodeSet) {
         let (voters, others): (Vec<_>, Vec<_>) =
-            self.cluster.ids().into_iter().partition(|_| self.dice.roll(2) == 0);
-        (voters.into_iter().collect(), others.into_iter().filter(|_| self.dice.roll(3) == 0).collect())
+            self.cluster.ids().into_iter().partition(|_| self.rng.below(2) == 0);
+        (voters.into_iter().collect(), others.into_iter().filter(|_| self.rng.below(3) == 0).collect())
     }
 
-    /// In calm water, a change is done as well.
-    fn progress_and_change(&mut self) {
-        self.progress();
+    /// Checks liveness once faults stop, including that a membership change completes.
+    fn check_liveness_and_change(&mut self) {
+        self.check_liveness();
         let (voters, learners) = (self.cluster.ids()[1..4].iter().copied().collect(), NodeSet::default());
         let Some(leader) = self.cluster.leader() else { return };
-        let begun = self.cluster.step(leader, |server| server.change(voters, learners)).unwrap();
-        self.progress();
-        let leader = self.cluster.leader().and_then(|leader| self.cluster.up(leader));
-        let settled = leader.and_then(|server| server.node.settled_members());
-        if settled != Some(&Members { voters, learners, ..Members::default() }) {
-            self.judge.wrong.push(format!("a change in calm water, {begun:?}, ends with {settled:?}"));
+        let change_result =
+            self.cluster.step(leader, |server| server.change_members(voters, learners)).unwrap();
+        self.check_liveness();
+        let leader = self.cluster.leader().and_then(|leader| self.cluster.running(leader));
+        let final_members = leader.and_then(|server| server.node.committed_members());
+        if final_members != Some(&Members { voters, learners, ..Members::default() }) {
+            self.checker
+                .violations
+                .push(format!("a change in calm water, {change_result:?}, ends with {final_members:?}"));
         }
     }
 }
 
 impl Server {
-    fn change(&mut self, voters: NodeSet, learners: NodeSet) -> Result<u64, Unchanged> {
-        self.step(|node, out| node.change_members(voters, learners, out))
+    fn change_members(&mut self, voters: NodeSet, learners: NodeSet) -> Result<u64, MembershipError> {
+        self.step(|node, sink| node.change_members(voters, learners, sink))
     }
 }
 
 #[test]
-fn the_rules_hold_while_the_members_change() {
+fn paper_rules_are_safe_and_live_during_membership_changes() {
     for single_changes in [false, true] {
-        let mut total = Seen::default();
+        let mut total = Coverage::default();
         for seed in 0..100 {
-            let seen = run(seed, Rules::PAPER, single_changes);
-            total.add(&seen.unwrap_or_else(|wrong| panic!("single changes {single_changes}: {wrong}")));
+            let coverage = run(seed, Rules::PAPER, single_changes);
+            total.add(
+                &coverage.unwrap_or_else(|violation| panic!("single changes {single_changes}: {violation}")),
+            );
         }
-        assert!(total.changes > 300, "{total:?}");
+        assert!(total.config_changes > 300, "{total:?}");
         assert!(total.installs > 50, "{total:?}");
         assert!(total.crashed_leaders > 50, "{total:?}");
         assert!(total.truncations > 50, "{total:?}");
     }
 }
 
-/// Some seed makes the judge object to this table in these words.
-fn is_caught(rules: Rules<Command>, single_changes: bool, complaint: &str) {
-    let mut objections = (0..200).filter_map(|seed| run(seed, rules, single_changes).err());
-    assert!(objections.any(|wrong| wrong.contains(complaint)), "200 seeds and nobody says {complaint:?}");
+/// Asserts that, for some seed, these rules cause a violation whose message contains the text.
+fn assert_detected(rules: Rules<Command>, single_changes: bool, expected: &str) {
+    let mut violations = (0..200).filter_map(|seed| run(seed, rules, single_changes).err());
+    assert!(
+        violations.any(|violation| violation.contains(expected)),
+        "200 seeds and nobody says {expected:?}"
+    );
 }
 
 #[test]
-fn a_joint_configuration_in_which_only_the_new_voters_decide_is_caught() {
+fn checker_detects_joint_quorum_of_new_voters_only() {
     let electorates = |members: &Members| [members.voters, NodeSet::default()];
-    is_caught(Rules { electorates, ..Rules::PAPER }, false, "durable on");
+    assert_detected(Rules { electorates, ..Rules::PAPER }, false, "durable on");
 }
 
 #[test]
-fn a_joint_configuration_that_is_left_too_early_is_caught() {
-    is_caught(Rules { leaves_joint: |_| true, ..Rules::PAPER }, false, "others applied");
+fn checker_detects_leaving_joint_configuration_early() {
+    assert_detected(Rules { leaves_joint: |_| true, ..Rules::PAPER }, false, "others applied");
 }
 
 #[test]
-fn a_change_before_the_one_before_is_committed_is_caught() {
-    is_caught(Rules { may_change: |_| true, ..Rules::PAPER }, true, "lead in term");
+fn checker_detects_overlapping_membership_changes() {
+    assert_detected(Rules { may_change: |_| true, ..Rules::PAPER }, true, "lead in term");
 }
 
 #[test]
-fn a_configuration_that_is_used_when_it_is_committed_is_caught() {
-    let in_force = |state: &State<Command>, known: &[Placed]| {
-        known.iter().rfind(|placed| placed.index <= state.commit_index).copied().unwrap_or_default()
+fn checker_detects_configuration_used_only_once_committed() {
+    let in_force = |state: &State<Command>, configs: &[IndexedMembers]| {
+        configs.iter().rfind(|config| config.index <= state.commit_index).copied().unwrap_or_default()
     };
-    is_caught(Rules { in_force, ..Rules::PAPER }, true, "durable on");
+    assert_detected(Rules { in_force, ..Rules::PAPER }, true, "durable on");
 }

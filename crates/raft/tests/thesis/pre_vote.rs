@@ -1,31 +1,31 @@
-//! §9.6, preventing disruptions when a server rejoins the cluster.
+//! PreVote (thesis §9.6): preventing disruptions when a server rejoins the cluster.
 
-use super::common::{Server, append, ask, vote};
+use super::common::{Server, append, request_vote, vote_reply};
 use super::{extension, follower};
 use whitewater_raft::{Extension, Features, Role};
 
-fn on(features: &mut Features) {
+fn with_pre_vote(features: &mut Features) {
     features.pre_vote = true;
 }
 
-const UP_TO_DATE: Extension = Extension::PreVote { last_log_index: 2, last_log_term: 1 };
+const PRE_VOTE: Extension = Extension::PreVote { last_log_index: 2, last_log_term: 1 };
 
-fn reply(asked_in: u64, granted: bool) -> Extension {
+fn pre_vote_reply(asked_in: u64, granted: bool) -> Extension {
     Extension::PreVoteReply { asked_in, granted }
 }
 
 #[test]
-fn a_node_asks_before_it_starts_a_term() {
-    let mut n1 = follower(5, &[1, 1], on);
+fn node_wins_pre_vote_before_incrementing_its_term() {
+    let mut n1 = follower(5, &[1, 1], with_pre_vote);
     n1.timeout();
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Follower, 1));
     assert_eq!(n1.sent().first().unwrap(), "-> n2 PreVote@1 last=2@1");
-    n1.receive(2, extension(1, reply(1, true)));
-    n1.receive(2, extension(1, reply(1, true)));
-    n1.receive(3, extension(1, reply(1, false)));
-    n1.receive(4, extension(1, reply(0, true)));
+    n1.receive(2, extension(1, pre_vote_reply(1, true)));
+    n1.receive(2, extension(1, pre_vote_reply(1, true)));
+    n1.receive(3, extension(1, pre_vote_reply(1, false)));
+    n1.receive(4, extension(1, pre_vote_reply(0, true)));
     assert_eq!(n1.node.current_term(), 1, "one pre-vote of another node is no majority of five");
-    n1.receive(5, extension(1, reply(1, true)));
+    n1.receive(5, extension(1, pre_vote_reply(1, true)));
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Candidate, 2));
     assert_eq!(n1.sent().first().unwrap(), "-> n2 RequestVote@2 last=2@1");
 }
@@ -33,95 +33,99 @@ fn a_node_asks_before_it_starts_a_term() {
 #[test]
 fn a_pre_vote_changes_nothing_in_the_voter() {
     for term in [0, 1, 7] {
-        let mut n1 = follower(3, &[1, 1], on);
+        let mut n1 = follower(3, &[1, 1], with_pre_vote);
         let before = n1.node.state().clone();
-        n1.receive(2, extension(term, UP_TO_DATE));
+        n1.receive(2, extension(term, PRE_VOTE));
         assert_eq!(*n1.node.state(), before);
         let granted = term > 0;
-        assert_eq!(n1.did(), [format!("-> n2 PreVoteReply {{ asked_in: {term}, granted: {granted} }}@1")]);
+        assert_eq!(
+            n1.effects(),
+            [format!("-> n2 PreVoteReply {{ asked_in: {term}, granted: {granted} }}@1")]
+        );
     }
 }
 
 #[test]
-fn a_pre_vote_is_for_a_log_that_could_win() {
-    let mut n1 = follower(3, &[1, 2], on);
-    n1.receive(2, extension(2, UP_TO_DATE));
-    assert_eq!(n1.did(), ["-> n2 PreVoteReply { asked_in: 2, granted: false }@2"]);
+fn pre_vote_is_refused_if_candidate_log_is_stale() {
+    let mut n1 = follower(3, &[1, 2], with_pre_vote);
+    n1.receive(2, extension(2, PRE_VOTE));
+    assert_eq!(n1.effects(), ["-> n2 PreVoteReply { asked_in: 2, granted: false }@2"]);
 }
 
 #[test]
-fn a_node_that_hears_a_leader_refuses() {
-    let mut n1 = follower(3, &[1, 1], on);
+fn node_with_active_leader_refuses_pre_vote() {
+    let mut n1 = follower(3, &[1, 1], with_pre_vote);
     n1.node.set_clock(1_000);
     n1.receive(3, append(1, (2, 1), &[], 0));
     for (now, granted) in [(1_149, false), (1_150, true)] {
         n1.node.set_clock(now);
-        n1.receive(2, extension(1, UP_TO_DATE));
-        assert_eq!(n1.did(), [format!("-> n2 PreVoteReply {{ asked_in: 1, granted: {granted} }}@1")]);
+        n1.receive(2, extension(1, PRE_VOTE));
+        assert_eq!(n1.effects(), [format!("-> n2 PreVoteReply {{ asked_in: 1, granted: {granted} }}@1")]);
     }
 }
 
-/// In a rolling upgrade, a node is asked for pre-votes that has no PreVote itself, and is not told the time.
+/// In a rolling upgrade, a node without PreVote and without a clock receives pre-vote requests.
 #[test]
-fn a_node_without_a_clock_refuses_until_it_gives_its_leader_up() {
+fn node_without_clock_refuses_pre_vote_until_election_timeout() {
     let mut n1 = follower(3, &[1, 1], |_| ());
-    let answers = |n1: &mut Server| {
-        n1.receive(2, extension(n1.node.current_term(), UP_TO_DATE));
-        n1.did().last().is_some_and(|did| did.contains("granted: true"))
+    let grants_pre_vote = |n1: &mut Server| {
+        n1.receive(2, extension(n1.node.current_term(), PRE_VOTE));
+        n1.effects().last().is_some_and(|effect| effect.contains("granted: true"))
     };
-    assert!(answers(&mut n1), "it has heard nobody");
+    assert!(grants_pre_vote(&mut n1), "it has heard nobody");
     n1.receive(3, append(1, (2, 1), &[], 0));
-    assert!(!answers(&mut n1), "it follows n3");
+    assert!(!grants_pre_vote(&mut n1), "it follows n3");
     n1.timeout();
-    assert!(answers(&mut n1), "it stands itself");
+    assert!(grants_pre_vote(&mut n1), "it stands itself");
 }
 
 #[test]
-fn a_node_that_was_left_behind_learns_the_newer_term() {
-    let mut n1 = follower(3, &[1, 1], on);
+fn node_adopts_higher_term_from_pre_vote_refusal() {
+    let mut n1 = follower(3, &[1, 1], with_pre_vote);
     n1.timeout();
-    n1.receive(2, extension(4, reply(1, false)));
+    n1.receive(2, extension(4, pre_vote_reply(1, false)));
     assert_eq!(n1.node.current_term(), 4);
     n1.timeout();
-    n1.receive(2, extension(4, reply(4, true)));
+    n1.receive(2, extension(4, pre_vote_reply(4, true)));
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Candidate, 5));
 }
 
 #[test]
-fn pre_votes_end_with_the_wait_for_them() {
-    let mut n1 = follower(3, &[1, 1], on);
+fn append_from_leader_cancels_pre_vote_round() {
+    let mut n1 = follower(3, &[1, 1], with_pre_vote);
     n1.timeout();
     n1.receive(3, append(1, (2, 1), &[], 0));
-    n1.receive(2, extension(1, reply(1, true)));
+    n1.receive(2, extension(1, pre_vote_reply(1, true)));
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Follower, 1), "it has found a leader");
 }
 
-/// Its question may be from before a crash, and since then it may have promised a leader to ignore candidates.
+/// The request may predate a crash, and since then the node may have promised a leader to ignore
+/// candidates.
 #[test]
-fn a_node_that_has_not_asked_counts_nothing() {
-    let mut n1 = follower(3, &[1, 1], on);
-    n1.receive(2, extension(1, reply(1, true)));
-    n1.receive(3, extension(1, reply(1, true)));
+fn unsolicited_pre_vote_replies_are_ignored() {
+    let mut n1 = follower(3, &[1, 1], with_pre_vote);
+    n1.receive(2, extension(1, pre_vote_reply(1, true)));
+    n1.receive(3, extension(1, pre_vote_reply(1, true)));
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Follower, 1));
 }
 
 #[test]
-fn a_candidate_without_a_winner_asks_again() {
-    let mut n1 = follower(3, &[1, 1], on);
+fn timed_out_candidate_returns_to_pre_vote() {
+    let mut n1 = follower(3, &[1, 1], with_pre_vote);
     n1.timeout();
-    n1.receive(2, extension(1, reply(1, true)));
+    n1.receive(2, extension(1, pre_vote_reply(1, true)));
     assert_eq!(n1.node.current_term(), 2);
     n1.timeout();
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Follower, 2));
-    n1.receive(2, vote(2, true));
+    n1.receive(2, vote_reply(2, true));
     assert_eq!(n1.node.role(), Role::Follower, "the election is over");
-    n1.receive(3, ask(3, 2, 1));
+    n1.receive(3, request_vote(3, 2, 1));
     assert_eq!(n1.node.current_term(), 3, "a RequestVote means a real election");
 }
 
 #[test]
-fn a_lone_node_needs_nobody() {
-    let mut n1 = follower(1, &[], on);
+fn single_node_with_pre_vote_elects_itself() {
+    let mut n1 = follower(1, &[], with_pre_vote);
     n1.timeout();
     assert_eq!(n1.node.role(), Role::Leader);
 }

@@ -1,92 +1,93 @@
-//! §6.4, processing read-only queries more efficiently; §6.4.1, using clocks.
+//! ReadIndex reads (thesis §6.4) and lease reads (thesis §6.4.1).
 
-use super::common::{Server, accepted, n, vote};
-use super::{MAX, MIN, extension, follower, leader};
+use super::common::{Server, accepted, n, vote_reply};
+use super::{MAX_TIMEOUT, MIN_TIMEOUT, extension, follower, leader};
 use whitewater_raft::{Extension, Features, Refused};
 
 fn read(server: &mut Server, token: u64) {
-    server.step(|node, out| node.read(token, out)).unwrap();
+    server.step(|node, sink| node.read(token, sink)).unwrap();
 }
 
-fn confirm(server: &mut Server, from: u8, round: u64) {
+fn ack_heartbeat(server: &mut Server, from: u8, round: u64) {
     server.receive(from, extension(1, Extension::HeartbeatReply { round }));
 }
 
 #[test]
-fn a_majority_confirms_the_leader_first() {
+fn read_waits_for_majority_to_confirm_leadership() {
     let mut n1 = leader(5, |_| {});
     n1.receive(2, accepted(1, 1));
     n1.receive(3, accepted(1, 1));
     read(&mut n1, 7);
-    assert_eq!(n1.did()[0], "-> n2 Heartbeat { round: 1 }@1");
-    confirm(&mut n1, 2, 1);
-    confirm(&mut n1, 2, 1);
-    assert!(n1.did().is_empty(), "n2 counts once");
-    confirm(&mut n1, 3, 1);
-    assert_eq!(n1.did(), ["read 7 Ok(1)"]);
+    assert_eq!(n1.effects()[0], "-> n2 Heartbeat { round: 1 }@1");
+    ack_heartbeat(&mut n1, 2, 1);
+    ack_heartbeat(&mut n1, 2, 1);
+    assert!(n1.effects().is_empty(), "n2 counts once");
+    ack_heartbeat(&mut n1, 3, 1);
+    assert_eq!(n1.effects(), ["read 7 Ok(1)"]);
 }
 
 #[test]
 fn a_read_waits_for_an_entry_of_the_leaders_own_term() {
     let mut n1 = leader(3, |_| {});
     read(&mut n1, 7);
-    confirm(&mut n1, 2, 1);
-    assert!(n1.did().is_empty());
+    ack_heartbeat(&mut n1, 2, 1);
+    assert!(n1.effects().is_empty());
     n1.receive(2, accepted(1, 1));
-    assert!(n1.did().contains(&"read 7 Ok(1)".to_owned()));
+    assert!(n1.effects().contains(&"read 7 Ok(1)".to_owned()));
 }
 
 #[test]
-fn an_answer_to_an_earlier_question_does_not_count() {
+fn ack_of_earlier_heartbeat_round_does_not_confirm_later_read() {
     let mut n1 = leader(3, |_| {});
     n1.receive(2, accepted(1, 1));
     read(&mut n1, 7);
     read(&mut n1, 8);
-    assert!(n1.did().is_empty(), "8 waits for the next question");
-    confirm(&mut n1, 2, 1);
-    assert_eq!(n1.did()[0], "read 7 Ok(1)");
+    assert!(n1.effects().is_empty(), "8 waits for the next question");
+    ack_heartbeat(&mut n1, 2, 1);
+    assert_eq!(n1.effects()[0], "read 7 Ok(1)");
     assert_eq!(n1.sent()[0], "-> n2 Heartbeat { round: 2 }@1");
-    confirm(&mut n1, 3, 1);
-    assert!(n1.did().is_empty());
-    confirm(&mut n1, 3, 2);
-    assert_eq!(n1.did(), ["read 8 Ok(1)"]);
+    ack_heartbeat(&mut n1, 3, 1);
+    assert!(n1.effects().is_empty());
+    ack_heartbeat(&mut n1, 3, 2);
+    assert_eq!(n1.effects(), ["read 8 Ok(1)"]);
 }
 
 #[test]
-fn a_lost_question_is_repeated_with_the_heartbeat() {
+fn read_confirmation_is_resent_on_heartbeat_timeout() {
     let mut n1 = leader(3, |_| {});
     read(&mut n1, 7);
     n1.heartbeat();
     assert!(n1.sent().contains(&"-> n3 Heartbeat { round: 1 }@1".to_owned()));
 }
 
-/// Writes put heartbeats off. The question must not wait for a time without writes.
+/// Writes reset the heartbeat timer. A pending read's heartbeat round must not wait for a pause in
+/// writes.
 #[test]
-fn writes_do_not_put_off_the_next_question() {
+fn writes_do_not_reset_heartbeat_timer_while_read_is_pending() {
     let mut n1 = leader(3, |_| {});
-    let put_off = |n1: &mut Server| {
+    let write_resets_timer = |n1: &mut Server| {
         n1.receive(2, accepted(1, n1.node.state().log.last_index()));
         n1.receive(3, accepted(1, n1.node.state().log.last_index()));
         n1.request("x").unwrap();
-        n1.did().iter().any(|did| did.contains("set heartbeat"))
+        n1.effects().iter().any(|effect| effect.contains("set heartbeat"))
     };
-    assert!(put_off(&mut n1));
+    assert!(write_resets_timer(&mut n1));
     read(&mut n1, 7);
-    assert!(!put_off(&mut n1));
+    assert!(!write_resets_timer(&mut n1));
 }
 
 #[test]
-fn reads_end_with_the_leadership() {
+fn pending_reads_fail_when_leader_steps_down() {
     let mut n1 = leader(3, |_| {});
     read(&mut n1, 7);
-    n1.receive(3, vote(5, false));
-    assert!(n1.did().contains(&"read 7 Err(NotLeader { hint: None })".to_owned()));
-    let refused = n1.step(|node, out| node.read(8, out));
+    n1.receive(3, vote_reply(5, false));
+    assert!(n1.effects().contains(&"read 7 Err(NotLeader { hint: None })".to_owned()));
+    let refused = n1.step(|node, sink| node.read(8, sink));
     assert_eq!(refused, Err(Refused::NotLeader { hint: None }));
 }
 
 #[test]
-fn who_follows_the_leader_confirms_it() {
+fn follower_acks_read_heartbeat_only_from_current_term() {
     let mut n1 = follower(3, &[1], |_| {});
     n1.receive(2, extension(1, Extension::Heartbeat { round: 4 }));
     assert_eq!(n1.sent(), ["-> n2 HeartbeatReply { round: 4 }@1"]);
@@ -95,55 +96,55 @@ fn who_follows_the_leader_confirms_it() {
     assert!(n1.sent()[0].starts_with("-> n3 Rejected@1"), "{:?}", n1.sent());
 }
 
-fn lease(features: &mut Features) {
+fn with_lease_reads(features: &mut Features) {
     (features.check_quorum, features.lease_drift) = (true, Some(50));
 }
 
-/// A leader whose lease begins now.
-fn with_lease() -> Server {
-    let mut n1 = leader(3, lease);
+/// A leader with a lease from a heartbeat round that it started at time `MAX_TIMEOUT`.
+fn leader_with_lease() -> Server {
+    let mut n1 = leader(3, with_lease_reads);
     n1.receive(2, accepted(1, 1));
     read(&mut n1, 1);
-    n1.node.set_clock(MAX + 40);
-    confirm(&mut n1, 2, 1);
+    n1.node.set_clock(MAX_TIMEOUT + 40);
+    ack_heartbeat(&mut n1, 2, 1);
     n1
 }
 
 #[test]
-fn a_lease_begins_with_the_question_and_allows_for_drift() {
-    let mut n1 = with_lease();
-    n1.node.set_clock(MAX + 99);
+fn lease_starts_when_heartbeat_is_sent_and_allows_for_drift() {
+    let mut n1 = leader_with_lease();
+    n1.node.set_clock(MAX_TIMEOUT + 99);
     read(&mut n1, 2);
-    assert_eq!(n1.did(), ["read 2 Ok(1)"]);
-    n1.node.set_clock(MAX + 100);
+    assert_eq!(n1.effects(), ["read 2 Ok(1)"]);
+    n1.node.set_clock(MAX_TIMEOUT + 100);
     read(&mut n1, 3);
     assert_eq!(n1.sent().len(), 2, "150 of the fastest clock may be 100 of this one");
 }
 
 #[test]
-fn a_transfer_ends_all_leases_of_the_term() {
-    let mut n1 = with_lease();
-    n1.step(|node, out| node.transfer(n(2), out));
+fn leadership_transfer_disables_leases_for_the_term() {
+    let mut n1 = leader_with_lease();
+    n1.step(|node, sink| node.transfer(n(2), sink));
     read(&mut n1, 2);
-    confirm(&mut n1, 2, 2);
-    assert_eq!(n1.did(), ["read 2 Ok(1)"]);
+    ack_heartbeat(&mut n1, 2, 2);
+    assert_eq!(n1.effects(), ["read 2 Ok(1)"]);
     read(&mut n1, 3);
     assert_eq!(n1.sent().len(), 2);
 }
 
 #[test]
-fn a_node_that_has_started_anew_may_have_promised_something() {
-    let mut n1 = follower(3, &[1], lease);
-    n1.receive(2, super::common::ask(2, 1, 1));
-    assert!(n1.did().is_empty());
-    n1.node.set_clock(MIN);
-    n1.receive(2, super::common::ask(2, 1, 1));
+fn restarted_node_ignores_vote_requests_while_a_lease_may_be_active() {
+    let mut n1 = follower(3, &[1], with_lease_reads);
+    n1.receive(2, super::common::request_vote(2, 1, 1));
+    assert!(n1.effects().is_empty());
+    n1.node.set_clock(MIN_TIMEOUT);
+    n1.receive(2, super::common::request_vote(2, 1, 1));
     assert_eq!(n1.sent(), ["-> n2 Vote@2 granted"]);
 }
 
 #[test]
-fn a_lone_node_reads_at_once() {
+fn single_node_serves_read_immediately() {
     let mut n1 = leader(1, |_| {});
     read(&mut n1, 7);
-    assert_eq!(n1.did(), ["read 7 Ok(1)"]);
+    assert_eq!(n1.effects(), ["read 7 Ok(1)"]);
 }

@@ -1,22 +1,22 @@
-//! §3.10, leadership transfer.
+//! Leadership transfer (thesis §3.10).
 
 use super::common::{Effect, Server, accepted, append, n};
-use super::{MAX, extension, follower, leader};
-use whitewater_raft::{Entry, Extension, Features, Index, NodeSet, Refused, Role, Unchanged};
+use super::{MAX_TIMEOUT, extension, follower, leader};
+use whitewater_raft::{Entry, Extension, Features, Index, MembershipError, NodeSet, Refused, Role};
 
 #[test]
-fn a_target_that_is_up_to_date_is_told_at_once() {
+fn up_to_date_target_is_sent_timeout_now_immediately() {
     let mut n1 = leader(3, |_| {});
     n1.receive(2, accepted(1, 1));
-    assert!(n1.step(|node, out| node.transfer(n(2), out)));
-    assert_eq!(n1.did(), ["-> n2 TimeoutNow@1"]);
+    assert!(n1.step(|node, sink| node.transfer(n(2), sink)));
+    assert_eq!(n1.effects(), ["-> n2 TimeoutNow@1"]);
 }
 
 #[test]
-fn a_target_is_caught_up_first_and_requests_are_refused_meanwhile() {
+fn leader_refuses_requests_while_transfer_target_catches_up() {
     let mut n1 = leader(3, |_| {});
-    assert!(n1.step(|node, out| node.transfer(n(3), out)));
-    assert!(n1.did().is_empty());
+    assert!(n1.step(|node, sink| node.transfer(n(3), sink)));
+    assert!(n1.effects().is_empty());
     assert_eq!(n1.request("x"), Err(Refused::NotLeader { hint: Some(n(3)) }));
     n1.receive(2, accepted(1, 1));
     assert!(n1.sent().is_empty(), "n2 is not the target");
@@ -25,35 +25,35 @@ fn a_target_is_caught_up_first_and_requests_are_refused_meanwhile() {
 }
 
 #[test]
-fn only_a_leader_can_hand_over_and_only_to_another_voter_and_one_at_a_time() {
+fn transfer_requires_leader_another_voter_and_no_pending_transfer() {
     let mut n1 = leader(3, |_| {});
-    for (to, can) in [(1, false), (4, false), (2, true), (3, false)] {
-        assert_eq!(n1.step(|node, out| node.transfer(n(to), out)), can, "to n{to}");
+    for (to, is_accepted) in [(1, false), (4, false), (2, true), (3, false)] {
+        assert_eq!(n1.step(|node, sink| node.transfer(n(to), sink)), is_accepted, "to n{to}");
     }
     let mut n1 = follower(3, &[1], |_| {});
-    assert!(!n1.step(|node, out| node.transfer(n(2), out)));
+    assert!(!n1.step(|node, sink| node.transfer(n(2), sink)));
 }
 
 #[test]
-fn a_transfer_that_takes_an_election_timeout_is_given_up() {
+fn transfer_is_aborted_after_an_election_timeout() {
     let mut n1 = leader(3, |_| {});
     n1.receive(2, accepted(1, 1));
-    n1.step(|node, out| node.transfer(n(2), out));
-    n1.node.set_clock(MAX + 299);
+    n1.step(|node, sink| node.transfer(n(2), sink));
+    n1.node.set_clock(MAX_TIMEOUT + 299);
     n1.heartbeat();
     assert!(n1.sent().contains(&"-> n2 TimeoutNow@1".to_owned()), "the order may be lost");
-    n1.node.set_clock(MAX + 300);
+    n1.node.set_clock(MAX_TIMEOUT + 300);
     n1.heartbeat();
-    assert!(n1.did().contains(&"transferred n2 false".to_owned()));
+    assert!(n1.effects().contains(&"transferred n2 false".to_owned()));
     assert!(n1.request("x").is_ok());
 }
 
 #[test]
-fn the_target_stands_at_once_and_the_old_leader_gives_way() {
-    let all = |features: &mut Features| {
+fn target_starts_election_at_once_and_old_leader_steps_down() {
+    let configure = |features: &mut Features| {
         (features.pre_vote, features.check_quorum) = (true, true);
     };
-    let mut n1 = follower(3, &[1], all);
+    let mut n1 = follower(3, &[1], configure);
     n1.receive(2, append(1, (1, 1), &[], 0));
     n1.receive(2, extension(0, Extension::TimeoutNow));
     assert_eq!(n1.node.role(), Role::Follower, "an order of an old term does not count");
@@ -61,20 +61,22 @@ fn the_target_stands_at_once_and_the_old_leader_gives_way() {
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Candidate, 2));
     assert_eq!(n1.sent().first().unwrap(), "-> n2 TransferVote { last_log_index: 1, last_log_term: 1 }@2");
 
-    let mut n1 = leader(3, all);
+    let mut n1 = leader(3, configure);
     n1.receive(2, accepted(1, 1));
-    n1.step(|node, out| node.transfer(n(2), out));
+    n1.step(|node, sink| node.transfer(n(2), sink));
     let vote = Extension::TransferVote { last_log_index: 1, last_log_term: n1.node.current_term() };
     n1.receive(2, extension(n1.node.current_term() + 1, vote));
     assert_eq!(n1.node.role(), Role::Follower);
-    assert_eq!(outcome(&n1), None, "n2 may still lose");
+    assert_eq!(transfer_outcome(&n1), None, "n2 may still lose");
     n1.receive(2, append(2, (1, 1), &[], 0));
-    assert_eq!(outcome(&n1), Some(true));
+    assert_eq!(transfer_outcome(&n1), Some(true));
 }
 
 /// The outcome of the transfer to n2 that the last step reported.
-fn outcome(server: &Server) -> Option<bool> {
-    [true, false].into_iter().find(|done| server.out.effects.contains(&Effect::Transferred(n(2), *done)))
+fn transfer_outcome(server: &Server) -> Option<bool> {
+    [true, false]
+        .into_iter()
+        .find(|succeeded| server.sink.effects.contains(&Effect::Transferred(n(2), *succeeded)))
 }
 
 #[test]
@@ -86,14 +88,14 @@ fn a_step_down_is_not_a_completed_transfer() {
     ];
     for ending in endings {
         let mut n1 = leader(3, |features| (features.pre_vote, features.check_quorum) = (true, true));
-        n1.step(|node, out| node.transfer(n(2), out));
-        n1.node.set_clock(2 * MAX);
+        n1.step(|node, sink| node.transfer(n(2), sink));
+        n1.node.set_clock(2 * MAX_TIMEOUT);
         n1.heartbeat();
-        assert_eq!((n1.node.role(), outcome(&n1)), (Role::Follower, None));
+        assert_eq!((n1.node.role(), transfer_outcome(&n1)), (Role::Follower, None));
         ending(&mut n1);
-        assert_eq!(outcome(&n1), Some(false));
+        assert_eq!(transfer_outcome(&n1), Some(false));
         n1.receive(2, append(5, (1, 1), &[], 0));
-        assert_eq!(outcome(&n1), None, "a transfer has one outcome");
+        assert_eq!(transfer_outcome(&n1), None, "a transfer has one outcome");
     }
 }
 
@@ -101,8 +103,9 @@ fn with_members(features: &mut Features) {
     (features.check_quorum, features.members) = (true, true);
 }
 
-fn remove_n3(server: &mut Server) -> Result<Index, Unchanged> {
-    server.step(|node, out| node.change_members([n(1), n(2)].into_iter().collect(), NodeSet::default(), out))
+fn remove_n3(server: &mut Server) -> Result<Index, MembershipError> {
+    server
+        .step(|node, sink| node.change_members([n(1), n(2)].into_iter().collect(), NodeSet::default(), sink))
 }
 
 #[test]
@@ -110,8 +113,8 @@ fn timeout_now_waits_until_the_target_has_the_final_configuration() {
     let mut n1 = leader(3, with_members);
     n1.receive(2, accepted(1, 1));
     assert_eq!(remove_n3(&mut n1), Ok(2));
-    n1.durable();
-    assert!(n1.step(|node, out| node.transfer(n(2), out)));
+    n1.finish_sync();
+    assert!(n1.step(|node, sink| node.transfer(n(2), sink)));
     for (index, expected) in [(2, false), (3, true)] {
         n1.receive(2, accepted(1, index));
         assert_eq!(n1.sent().contains(&"-> n2 TimeoutNow@1".to_owned()), expected, "index {index}");
@@ -122,9 +125,9 @@ fn timeout_now_waits_until_the_target_has_the_final_configuration() {
 fn a_membership_change_waits_for_a_transfer() {
     let mut n1 = leader(3, with_members);
     n1.receive(2, accepted(1, 1));
-    n1.step(|node, out| node.transfer(n(2), out));
-    assert_eq!(remove_n3(&mut n1), Err(Unchanged::TooEarly));
-    n1.node.set_clock(2 * MAX);
+    n1.step(|node, sink| node.transfer(n(2), sink));
+    assert_eq!(remove_n3(&mut n1), Err(MembershipError::TooEarly));
+    n1.node.set_clock(2 * MAX_TIMEOUT);
     n1.receive(2, accepted(1, 1));
     n1.heartbeat();
     assert_eq!(remove_n3(&mut n1), Ok(2));

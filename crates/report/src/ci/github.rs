@@ -3,82 +3,84 @@
 //! There is one annotation for each group of failures, and at most ten, because GitHub shows only ten of one level for
 //! a step. A notice then says how many more there are.
 
-use crate::outcome::failure_kinds::{Kind, kinds};
+use crate::outcome::failure_items::{FailureItem, failure_items};
 use crate::outcome::test_report::{Conclusion, TestReport};
 use crate::subject::Subject;
-use crate::text::format::counted;
-use whitewater_campaign::group::Group;
+use crate::text::format::pluralize;
+use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 
-/// The largest number of annotations.
-const MOST: usize = 10;
+/// The maximum number of error annotations.
+const MAX_ANNOTATIONS: usize = 10;
 
-/// The commands for these scenarios. Without `groups`, a scenario has at most one annotation for a violation.
+/// Formats the workflow commands for these scenarios. Without `groups`, a scenario has at most one
+/// annotation for a violation.
 #[must_use]
-pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> String {
+pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
     campaign_at(scenarios, groups, str::to_owned)
 }
 
-/// Like [`campaign`], for files whose path on GitHub differs from the one on the command line. `place` returns the path
-/// on GitHub.
+/// Like [`campaign`], for files whose path on GitHub differs from the one on the command line.
+/// `map_path` returns the path on GitHub.
 #[must_use]
 pub fn campaign_at(
     scenarios: &[(&Subject, &Summary)],
-    groups: &[Group],
-    place: impl Fn(&str) -> String,
+    groups: &[FailureGroup],
+    map_path: impl Fn(&str) -> String,
 ) -> String {
-    annotations(&[], scenarios, groups, place)
+    annotations(&[], scenarios, groups, map_path)
 }
 
-/// The annotations for a command. There is an error exactly if the command did not pass.
+/// Formats the annotations for a report. They include an error if and only if it did not pass.
 #[must_use]
-pub fn report_at(report: &TestReport, place: impl Fn(&str) -> String) -> String {
-    annotations(&report.problems(), &report.record.results(), &report.record.groups, place)
+pub fn report_at(report: &TestReport, map_path: impl Fn(&str) -> String) -> String {
+    annotations(&report.problems(), &report.record.results(), &report.record.groups, map_path)
 }
 
 /// A notice with the result of a command and the system that it tested.
 #[must_use]
 pub fn result_notice(report: &TestReport) -> String {
     let Conclusion { text, notes, .. } = report.conclusion();
-    format!("::notice title=whitewater::{}\n", data(&[vec![text], notes].concat().join("\n")))
+    format!("::notice title=whitewater::{}\n", escape_data(&[vec![text], notes].concat().join("\n")))
 }
 
 fn annotations(
-    problems: &[Kind],
+    problems: &[FailureItem],
     scenarios: &[(&Subject, &Summary)],
-    groups: &[Group],
-    place: impl Fn(&str) -> String,
+    groups: &[FailureGroup],
+    map_path: impl Fn(&str) -> String,
 ) -> String {
-    let of = |(subject, summary): &(&Subject, &Summary)| {
-        let (kinds, file) = (kinds(subject, summary, groups), place(&subject.file));
-        kinds.iter().map(|kind| error(&subject.name, Some(&file), kind)).collect::<Vec<String>>()
+    let scenario_errors = |(subject, summary): &(&Subject, &Summary)| {
+        let (kinds, file) = (failure_items(subject, summary, groups), map_path(&subject.file));
+        kinds.iter().map(|kind| error_annotation(&subject.name, Some(&file), kind)).collect::<Vec<String>>()
     };
-    let problems = problems.iter().map(|problem| error("whitewater", None, problem));
-    let errors: Vec<String> = scenarios.iter().flat_map(of).chain(problems).collect();
-    let mut text: String = errors.iter().take(MOST).map(String::as_str).collect();
-    if let Some(more) = errors.len().checked_sub(MOST).filter(|more| *more > 0) {
-        text += &format!("::notice title=whitewater::{} not shown\n", counted(more as u64, "more failure"));
+    let problems = problems.iter().map(|problem| error_annotation("whitewater", None, problem));
+    let errors: Vec<String> = scenarios.iter().flat_map(scenario_errors).chain(problems).collect();
+    let mut text: String = errors.iter().take(MAX_ANNOTATIONS).map(String::as_str).collect();
+    if let Some(omitted) = errors.len().checked_sub(MAX_ANNOTATIONS).filter(|omitted| *omitted > 0) {
+        text +=
+            &format!("::notice title=whitewater::{} not shown\n", pluralize(omitted as u64, "more failure"));
     }
     text
 }
 
-fn error(scenario: &str, file: Option<&str>, kind: &Kind) -> String {
+fn error_annotation(scenario: &str, file: Option<&str>, kind: &FailureItem) -> String {
     let title = format!("{scenario}: {}", kind.headline());
     let mut lines: Vec<String> = kind.lines().collect();
-    // GitHub cuts a message off after 4,096 characters. So the last line, the command that runs the failure again, goes
-    // first.
+    // GitHub truncates messages at 4,096 characters, so move the last line, the command that
+    // reproduces the failure, to the front.
     lines.rotate_right(1);
-    let file = file.map_or_else(String::new, |file| format!("file={},", property(file)));
-    let (title, message) = (property(&title), data(&lines.join("\n")));
+    let file = file.map_or_else(String::new, |file| format!("file={},", escape_property(file)));
+    let (title, message) = (escape_property(&title), escape_data(&lines.join("\n")));
     format!("::error {file}title={title}::{message}\n")
 }
 
-/// Escapes the text of a command.
-fn data(text: &str) -> String {
+/// Escapes the message of a workflow command.
+fn escape_data(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
-/// Escapes the value of a property of a command.
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+/// Escapes a property value of a workflow command.
+fn escape_property(text: &str) -> String {
+    escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }

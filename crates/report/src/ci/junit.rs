@@ -1,38 +1,46 @@
 //! Writes results as JUnit XML, which most CI services can show.
 //!
-//! A test suite is a scenario. Each group of failures is a test case, and one more case stands for the passing runs.
-//! The name of a case does not depend on the seeds or on other failures, so a service can follow a case from day to
-//! day.
+//! Each scenario is a test suite. Each failure group is a test case, and one more case represents
+//! the passing runs. Case names do not depend on the seeds or on other failures, so a CI service
+//! can track a case across builds.
 
-use crate::outcome::failure_kinds::{Kind, kinds};
+use crate::outcome::failure_items::{FailureItem, failure_items};
 use crate::outcome::test_report::{Conclusion, Regression, RegressionStatus, TestReport};
-use crate::subject::{Subject, Tested};
-use crate::text::format::{counted, escaped, grouped};
-use whitewater_campaign::group::Group;
+use crate::subject::{Subject, SystemUnderTest};
+use crate::text::format::{escape_xml, format_number, pluralize};
+use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 
 /// The duration of a test, in seconds. It is always 0, because results must not contain real time, and virtual time
 /// would mislead services that look for slow tests. The attribute must exist, because some services show `NaN` without
 /// it.
-const TIME: &str = "time=\"0\"";
+const TIME_ATTRIBUTE: &str = "time=\"0\"";
 
-/// The document for these scenarios. Without `groups`, a scenario has at most one test case for a violation.
+/// Formats the JUnit document for these scenarios. Without `groups`, a scenario has at most one test
+/// case for a violation.
 #[must_use]
-pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> String {
+pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
     document(&suites(scenarios, groups))
 }
 
-/// The document for a command. It has a failure exactly if the command did not pass.
+/// Formats the JUnit document for a report. It contains a failure if and only if the report did not
+/// pass.
 #[must_use]
 pub fn report(report: &TestReport) -> String {
     let mut suites = suites(&report.record.results(), &report.record.groups);
     for (suite, subject) in suites.iter_mut().zip(&report.record.subjects) {
-        let Tested { system, bug, .. } = subject.tested();
+        let SystemUnderTest { system, bug, .. } = subject.tested_system();
         suite.properties.push(("system", system));
         suite.properties.extend(bug.map(|bug| ("bug", bug)));
     }
     let mut cases: Vec<Case> = report.problems().into_iter().map(Case::failed).collect();
-    cases.extend(report.regressions.iter().flat_map(|all| &all.results).filter_map(Case::of_regression));
+    cases.extend(
+        report
+            .regressions
+            .iter()
+            .flat_map(|regressions| &regressions.results)
+            .filter_map(Case::from_regression),
+    );
     if !cases.is_empty() || suites.is_empty() {
         suites.push(Suite {
             name: "whitewater".to_owned(),
@@ -50,19 +58,19 @@ pub fn report(report: &TestReport) -> String {
     document(&suites)
 }
 
-fn suites(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> Vec<Suite> {
-    scenarios.iter().map(|(subject, summary)| Suite::of(subject, summary, groups)).collect()
+fn suites(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> Vec<Suite> {
+    scenarios.iter().map(|(subject, summary)| Suite::from_summary(subject, summary, groups)).collect()
 }
 
 fn document(suites: &[Suite]) -> String {
     let sum = |count: fn(&Suite) -> usize| suites.iter().map(count).sum::<usize>();
     let mut text = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
     text += &format!(
-        "<testsuites name=\"whitewater\" tests=\"{}\" failures=\"{}\" errors=\"0\" {TIME}>\n",
+        "<testsuites name=\"whitewater\" tests=\"{}\" failures=\"{}\" errors=\"0\" {TIME_ATTRIBUTE}>\n",
         sum(|suite| suite.cases.len()),
-        sum(Suite::failures),
+        sum(Suite::failure_count),
     );
-    suites.iter().for_each(|suite| text += &suite.xml());
+    suites.iter().for_each(|suite| text += &suite.to_xml());
     text + "</testsuites>\n"
 }
 
@@ -74,114 +82,119 @@ struct Suite {
     cases: Vec<Case>,
 }
 
-/// A test case.
 struct Case {
     name: String,
-    end: End,
+    result: CaseResult,
 }
 
 /// The result of a test case.
-enum End {
-    /// It passed. The text says how much happened in the runs.
-    Held(String),
-    /// It failed.
-    Failed(Kind),
-    /// It was skipped, for this reason.
+enum CaseResult {
+    /// The case passed. The text gives the totals of its runs.
+    Passed(String),
+    Failed(FailureItem),
+    /// The case was skipped for the given reason.
     Skipped(String),
 }
 
 impl Suite {
-    fn of(subject: &Subject, summary: &Summary, groups: &[Group]) -> Self {
-        let mut cases: Vec<Case> = kinds(subject, summary, groups).into_iter().map(Case::failed).collect();
-        let mut add = |name: &str, end| cases.push(Case { name: name.to_owned(), end });
+    fn from_summary(subject: &Subject, summary: &Summary, groups: &[FailureGroup]) -> Self {
+        let mut cases: Vec<Case> =
+            failure_items(subject, summary, groups).into_iter().map(Case::failed).collect();
+        let mut add_case = |name: &str, result| cases.push(Case { name: name.to_owned(), result });
         match &summary.refused {
-            Some(why) => add("runs", End::Skipped(why.clone())),
+            Some(reason) => add_case("runs", CaseResult::Skipped(reason.clone())),
             None if !summary.is_complete() => {
-                let (done, wanted) = (grouped(summary.totals.runs), counted(summary.wanted, "run"));
-                add("all runs", End::Skipped(format!("{done} of {wanted} finished")));
+                let (done, planned) = (format_number(summary.totals.runs), pluralize(summary.wanted, "run"));
+                add_case("all runs", CaseResult::Skipped(format!("{done} of {planned} finished")));
             }
             None => {}
         }
         if summary.held > 0 {
-            add("passing runs", End::Held(format!("{}: {}", subject.seeds, happened(summary))));
+            add_case(
+                "passing runs",
+                CaseResult::Passed(format!("{}: {}", subject.seeds, activity_summary(summary))),
+            );
         }
         Self { name: subject.name.clone(), file: subject.file.clone(), properties: Vec::new(), cases }
     }
 
-    fn failures(&self) -> usize {
-        self.cases.iter().filter(|case| matches!(case.end, End::Failed(_))).count()
+    fn failure_count(&self) -> usize {
+        self.cases.iter().filter(|case| matches!(case.result, CaseResult::Failed(_))).count()
     }
 
-    fn skipped(&self) -> usize {
-        self.cases.iter().filter(|case| matches!(case.end, End::Skipped(_))).count()
+    fn skipped_count(&self) -> usize {
+        self.cases.iter().filter(|case| matches!(case.result, CaseResult::Skipped(_))).count()
     }
 
-    fn xml(&self) -> String {
+    fn to_xml(&self) -> String {
         let mut text = format!(
-            "  <testsuite name=\"{}\" file=\"{}\" tests=\"{}\" failures=\"{}\" errors=\"0\" skipped=\"{}\" {TIME}>\n",
-            escaped(&self.name),
-            escaped(&self.file),
+            "  <testsuite name=\"{}\" file=\"{}\" tests=\"{}\" failures=\"{}\" errors=\"0\" skipped=\"{}\" {TIME_ATTRIBUTE}>\n",
+            escape_xml(&self.name),
+            escape_xml(&self.file),
             self.cases.len(),
-            self.failures(),
-            self.skipped(),
+            self.failure_count(),
+            self.skipped_count(),
         );
         if !self.properties.is_empty() {
             text += "    <properties>\n";
             for (name, value) in &self.properties {
-                text += &format!("      <property name=\"{name}\" value=\"{}\"/>\n", escaped(value));
+                text += &format!("      <property name=\"{name}\" value=\"{}\"/>\n", escape_xml(value));
             }
             text += "    </properties>\n";
         }
-        self.cases.iter().for_each(|case| text += &case.xml(&self.name));
+        self.cases.iter().for_each(|case| text += &case.to_xml(&self.name));
         text + "  </testsuite>\n"
     }
 }
 
 impl Case {
-    /// The case for a regression test, unless it is among the problems of the report.
-    fn of_regression(regression: &Regression) -> Option<Self> {
-        let end = match regression.status {
-            RegressionStatus::Passed => End::Held(regression.evidence.clone()),
+    /// Converts a regression test. Returns `None` for failures, which the report lists as problems.
+    fn from_regression(regression: &Regression) -> Option<Self> {
+        let result = match regression.status {
+            RegressionStatus::Passed => CaseResult::Passed(regression.evidence.clone()),
             RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
-                End::Skipped(regression.evidence.clone())
+                CaseResult::Skipped(regression.evidence.clone())
             }
             RegressionStatus::Failed | RegressionStatus::Nondeterministic | RegressionStatus::CannotRun => {
                 return None;
             }
         };
-        Some(Self { name: regression.title(), end })
+        Some(Self { name: regression.title(), result })
     }
 
-    fn failed(kind: Kind) -> Self {
-        Self { name: kind.name(), end: End::Failed(kind) }
+    fn failed(kind: FailureItem) -> Self {
+        Self { name: kind.name(), result: CaseResult::Failed(kind) }
     }
 
-    fn xml(&self, suite: &str) -> String {
-        let inner = match &self.end {
-            End::Held(happened) => format!("<system-out>{}</system-out>", escaped(happened)),
-            End::Skipped(why) => format!("<skipped message=\"{}\"/>", escaped(why)),
-            End::Failed(kind) => {
-                let lines: Vec<String> = kind.lines().map(|line| escaped(&line)).collect();
-                let message = escaped(&kind.headline());
-                let sort = kind.status.name();
-                format!("<failure type=\"{sort}\" message=\"{message}\">{}</failure>", lines.join("\n"))
+    fn to_xml(&self, suite: &str) -> String {
+        let inner = match &self.result {
+            CaseResult::Passed(details) => format!("<system-out>{}</system-out>", escape_xml(details)),
+            CaseResult::Skipped(reason) => format!("<skipped message=\"{}\"/>", escape_xml(reason)),
+            CaseResult::Failed(kind) => {
+                let lines: Vec<String> = kind.lines().map(|line| escape_xml(&line)).collect();
+                let message = escape_xml(&kind.headline());
+                let failure_type = kind.status.name();
+                format!(
+                    "<failure type=\"{failure_type}\" message=\"{message}\">{}</failure>",
+                    lines.join("\n")
+                )
             }
         };
-        let (suite, name) = (escaped(suite), escaped(&self.name));
+        let (suite, name) = (escape_xml(suite), escape_xml(&self.name));
         format!(
-            "    <testcase classname=\"{suite}\" name=\"{name}\" {TIME}>\n      {inner}\n    </testcase>\n"
+            "    <testcase classname=\"{suite}\" name=\"{name}\" {TIME_ATTRIBUTE}>\n      {inner}\n    </testcase>\n"
         )
     }
 }
 
-/// Text that says how many runs passed, and how much happened in all runs.
-fn happened(summary: &Summary) -> String {
+/// Summarizes the runs: how many passed, and the total steps, faults and client commands.
+fn activity_summary(summary: &Summary) -> String {
     let totals = &summary.totals;
     let numbers = [
-        counted(totals.steps, "step"),
-        counted(totals.faults, "fault"),
-        counted(totals.commits, "client command"),
+        pluralize(totals.steps, "step"),
+        pluralize(totals.faults, "fault"),
+        pluralize(totals.commits, "client command"),
     ];
-    let of = counted(totals.runs, "run");
-    format!("{} of {of} passed; total: {}", grouped(summary.held), numbers.join(", "))
+    let runs = pluralize(totals.runs, "run");
+    format!("{} of {runs} passed; total: {}", format_number(summary.held), numbers.join(", "))
 }

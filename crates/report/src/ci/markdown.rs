@@ -1,71 +1,80 @@
-//! Writes results as Markdown, for the summary of a GitHub job or a comment: failures with the command to repeat them,
-//! then the scenarios, then the measured values.
+//! Writes results as Markdown for a GitHub job summary or a comment: the failures with the commands
+//! that reproduce them, then the scenarios, then the measurements.
 //!
 //! GitHub drops a summary completely if it is too large. So each list has a limited size, starts with the failures, and
 //! says how many items were left out.
 
-use crate::outcome::failure_kinds::{Kind, kinds};
+use crate::outcome::failure_items::{FailureItem, failure_items};
 use crate::outcome::test_report::{Conclusion, TestReport};
-use crate::sections::scenario_line::{has_failed, sign};
+use crate::sections::scenario_line::{has_failed, status_label};
 use crate::sections::totals::Tally;
 use crate::subject::Subject;
-use crate::text::format::{counted, grouped, printable};
+use crate::text::format::{format_number, pluralize, printable};
 use crate::text::markdown_table::{self, Align};
-use whitewater_campaign::group::Group;
-use whitewater_campaign::summary::{PerRun, Summary};
+use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::summary::{PerRunHistograms, Summary};
 use whitewater_scenario::measure::Histogram;
-use whitewater_sim::expectations::amount;
+use whitewater_sim::expectations::format_measure;
+
+#[doc(hidden)]
+pub use crate::compat::markdown::*;
 
 /// The largest job summary that GitHub shows, in bytes.
-pub const LARGEST: usize = 1 << 20;
+pub const MAX_SUMMARY_BYTES: usize = 1 << 20;
 
-/// The largest number of failures to show.
-const MOST: usize = 50;
+/// The maximum number of failures to list.
+const MAX_FAILURES: usize = 50;
 
 /// The summary of these scenarios. Without `groups`, a scenario has at most one kind of violation.
 #[must_use]
-pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[Group]) -> String {
-    campaign_within(scenarios, groups, LARGEST)
+pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
+    campaign_within(scenarios, groups, MAX_SUMMARY_BYTES)
 }
 
-/// Like [`campaign`], in at most `room` bytes. Returns an empty string if that is too small for any summary.
+/// Like [`campaign`], in at most `max_bytes` bytes. Returns an empty string if that is too small for any summary.
 #[must_use]
-pub fn campaign_within(scenarios: &[(&Subject, &Summary)], groups: &[Group], room: usize) -> String {
+pub fn campaign_within(
+    scenarios: &[(&Subject, &Summary)],
+    groups: &[FailureGroup],
+    max_bytes: usize,
+) -> String {
     let tally = Tally::of_results(scenarios);
-    document(tally.line().to_string().trim(), Vec::new(), scenarios, groups, room)
+    document(tally.line().to_string().trim(), Vec::new(), scenarios, groups, max_bytes)
 }
 
-/// The summary of a command in at most `room` bytes, or an empty string if that is too small.
+/// The summary of a command in at most `max_bytes` bytes, or an empty string if that is too small.
 #[must_use]
-pub fn report_within(report: &TestReport, room: usize) -> String {
+pub fn report_within(report: &TestReport, max_bytes: usize) -> String {
     let Conclusion { text, notes, .. } = report.conclusion();
-    let (notes, left) = fitting(notes.iter().map(|note| format!("\n- {}", escaped(note))), room / 10);
-    let head = format!("{}{notes}{}", escaped(&text), more(left, "note"));
-    document(&head, report.problems(), &report.record.results(), &report.record.groups, room)
+    let (notes, omitted) =
+        take_within(notes.iter().map(|note| format!("\n- {}", escape_markdown(note))), max_bytes / 10);
+    let headline = format!("{}{notes}{}", escape_markdown(&text), omitted_note(omitted, "note"));
+    document(&headline, report.problems(), &report.record.results(), &report.record.groups, max_bytes)
 }
 
 fn document(
-    head: &str,
-    problems: Vec<Kind>,
+    headline: &str,
+    problems: Vec<FailureItem>,
     scenarios: &[(&Subject, &Summary)],
-    groups: &[Group],
-    room: usize,
+    groups: &[FailureGroup],
+    max_bytes: usize,
 ) -> String {
     let mut scenarios = scenarios.to_vec();
     scenarios.sort_by_key(|(subject, summary)| !has_failed(subject, summary));
-    // There are four lists. The fifth share is for the text around them.
-    let share = room / 5;
-    let mut text = format!("## whitewater: {head}\n");
-    text += &failures(problems, &scenarios, groups, share);
+    // Split the size limit into five: one share for each of the four lists, one for the rest.
+    let bytes_per_list = max_bytes / 5;
+    let mut text = format!("## whitewater: {headline}\n");
+    text += &failures_section(problems, &scenarios, groups, bytes_per_list);
     if !scenarios.is_empty() {
-        text += &scenario_table(&scenarios, share);
+        text += &scenario_table(&scenarios, bytes_per_list);
     }
-    text += &measures(&scenarios, share);
-    if text.len() <= room { text } else { String::new() }
+    text += &measurements_section(&scenarios, bytes_per_list);
+    if text.len() <= max_bytes { text } else { String::new() }
 }
 
-fn scenario_table(scenarios: &[(&Subject, &Summary)], room: usize) -> String {
-    let head = ["", "scenario", "seeds", "runs", "passed", "failed", "steps", "faults", "client commands"];
+fn scenario_table(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> String {
+    let headings =
+        ["", "scenario", "seeds", "runs", "passed", "failed", "steps", "faults", "client commands"];
     let row = |(subject, summary): &(&Subject, &Summary)| {
         let totals = &summary.totals;
         let numbers = [
@@ -76,107 +85,116 @@ fn scenario_table(scenarios: &[(&Subject, &Summary)], room: usize) -> String {
             totals.faults,
             totals.commits,
         ];
-        let why = summary.refused.iter().map(|why| format!(" ({why})"));
-        let name = subject.name.clone() + &why.collect::<String>();
-        let mut cells =
-            vec![sign(summary.judged(&subject.scenario).standing()).1.to_owned(), name, subject.seeds()];
-        cells.extend(numbers.map(grouped));
+        let skip_reason = summary.refused.iter().map(|skip_reason| format!(" ({skip_reason})"));
+        let name = subject.name.clone() + &skip_reason.collect::<String>();
+        let mut cells = vec![
+            status_label(summary.evaluate(&subject.scenario).status()).1.to_owned(),
+            name,
+            subject.seeds(),
+        ];
+        cells.extend(numbers.map(format_number));
         cells
     };
-    let (table, left) = table(&head, scenarios.iter().map(row), room);
-    format!("\n### Scenarios\n\n{table}{}", more(left, "scenario"))
+    let (table, omitted) = table(&headings, scenarios.iter().map(row), max_bytes);
+    format!("\n### Scenarios\n\n{table}{}", omitted_note(omitted, "scenario"))
 }
 
-fn failures(
-    problems: Vec<Kind>,
+fn failures_section(
+    problems: Vec<FailureItem>,
     scenarios: &[(&Subject, &Summary)],
-    groups: &[Group],
-    room: usize,
+    groups: &[FailureGroup],
+    max_bytes: usize,
 ) -> String {
-    let of = |(subject, summary): &(&Subject, &Summary)| {
-        let kinds = kinds(subject, summary, groups).into_iter();
-        kinds.map(|kind| (subject.name.clone(), kind)).collect::<Vec<(String, Kind)>>()
+    let scenario_failures = |(subject, summary): &(&Subject, &Summary)| {
+        let kinds = failure_items(subject, summary, groups).into_iter();
+        kinds.map(|kind| (subject.name.clone(), kind)).collect::<Vec<(String, FailureItem)>>()
     };
     let problems = problems.into_iter().map(|problem| (String::new(), problem));
-    let all: Vec<(String, Kind)> = scenarios.iter().flat_map(of).chain(problems).collect();
-    if all.is_empty() {
+    let all_failures: Vec<(String, FailureItem)> =
+        scenarios.iter().flat_map(scenario_failures).chain(problems).collect();
+    if all_failures.is_empty() {
         return String::new();
     }
-    let told = &all[..all.len().min(MOST)];
-    let head = ["failure", "scenario", "runs", "example", "details", "capsule"];
-    let row = |(scenario, kind): &(String, Kind)| {
+    let shown = &all_failures[..all_failures.len().min(MAX_FAILURES)];
+    let headings = ["failure", "scenario", "runs", "example", "details", "capsule"];
+    let row = |(scenario, kind): &(String, FailureItem)| {
         let capsule = kind.capsule.clone().unwrap_or_default();
-        let (rate, shown_by) = (kind.rate.clone(), kind.shown_by.clone());
-        vec![kind.name(), scenario.clone(), rate, shown_by, kind.facts.join("; "), capsule]
+        let (rate, example) = (kind.rate.clone(), kind.example.clone());
+        vec![kind.name(), scenario.clone(), rate, example, kind.facts.join("; "), capsule]
     };
-    let (table, left) = table(&head, told.iter().map(row), room);
-    let left = more(left + all.len() - told.len(), "failure");
-    let commands = told.iter().filter_map(|(_, kind)| kind.replay.as_ref());
-    let (lines, unsaid) = fitting(commands.map(|command| printable(command) + "\n"), room);
+    let (table, omitted) = table(&headings, shown.iter().map(row), max_bytes);
+    let omitted = omitted_note(omitted + all_failures.len() - shown.len(), "failure");
+    let commands = shown.iter().filter_map(|(_, kind)| kind.replay.as_ref());
+    let (lines, omitted_commands) = take_within(commands.map(|command| printable(command) + "\n"), max_bytes);
     let lines = if lines.is_empty() { lines } else { format!("\nTo reproduce:\n\n```sh\n{lines}```\n") };
-    let unsaid = more(unsaid, "command");
-    format!("\n### Failures\n\n{table}{left}{lines}{unsaid}")
+    let omitted_commands = omitted_note(omitted_commands, "command");
+    format!("\n### Failures\n\n{table}{omitted}{lines}{omitted_commands}")
 }
 
-fn measures(scenarios: &[(&Subject, &Summary)], room: usize) -> String {
-    let head = ["scenario", "measure", "p50", "p90", "p99", "max", "mean", "samples"];
-    let of = |(subject, summary): &(&Subject, &Summary)| {
-        let PerRun { steps, commits } = &summary.per_run;
-        let counted = [("steps per run", steps), ("client commands per run", commits)].into_iter();
-        let counted = counted.filter(|(_, values)| values.count() > 1);
-        let counted = counted.map(|(what, values)| row(subject, what, values, grouped));
-        let measured = summary.measures.iter().map(|(measure, values)| {
-            row(subject, &measure.to_string(), values, |value| amount(*measure, value))
+fn measurements_section(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> String {
+    let headings = ["scenario", "measure", "p50", "p90", "p99", "max", "mean", "samples"];
+    let scenario_rows = |(subject, summary): &(&Subject, &Summary)| {
+        let PerRunHistograms { steps, commits } = &summary.per_run;
+        let per_run = [("steps per run", steps), ("client commands per run", commits)].into_iter();
+        let per_run = per_run.filter(|(_, values)| values.count() > 1);
+        let per_run = per_run.map(|(label, values)| distribution_row(subject, label, values, format_number));
+        let measurement_rows = summary.measures.iter().map(|(measure, values)| {
+            distribution_row(subject, &measure.to_string(), values, |value| format_measure(*measure, value))
         });
-        counted.chain(measured).collect::<Vec<_>>()
+        per_run.chain(measurement_rows).collect::<Vec<_>>()
     };
-    let rows: Vec<Vec<String>> = scenarios.iter().flat_map(of).collect();
+    let rows: Vec<Vec<String>> = scenarios.iter().flat_map(scenario_rows).collect();
     if rows.is_empty() {
         return String::new();
     }
-    let (table, left) = table(&head, rows.into_iter(), room);
-    format!("\n### Measurements\n\n{table}{}", more(left, "row"))
+    let (table, omitted) = table(&headings, rows.into_iter(), max_bytes);
+    format!("\n### Measurements\n\n{table}{}", omitted_note(omitted, "row"))
 }
 
-/// A table row about the distribution of some values. `shown` formats a value.
-fn row(subject: &Subject, what: &str, values: &Histogram, shown: impl Fn(u64) -> String) -> Vec<String> {
+/// Builds a table row with the quantiles, max and mean of `values`, each formatted by `format_value`.
+fn distribution_row(
+    subject: &Subject,
+    label: &str,
+    values: &Histogram,
+    format_value: impl Fn(u64) -> String,
+) -> Vec<String> {
     let quantile = |percent| values.quantile(percent);
-    let numbers = [quantile(50), quantile(90), quantile(99), values.greatest(), values.mean()];
-    let mut cells = vec![subject.name.clone(), what.to_owned()];
-    cells.extend(numbers.map(|number| number.map_or(String::new(), &shown)));
-    cells.push(grouped(values.count()));
+    let numbers = [quantile(50), quantile(90), quantile(99), values.max(), values.mean()];
+    let mut cells = vec![subject.name.clone(), label.to_owned()];
+    cells.extend(numbers.map(|number| number.map_or(String::new(), &format_value)));
+    cells.push(format_number(values.count()));
     cells
 }
 
-/// A table with a header and the rows that fit into `room` bytes. Also returns how many rows do not fit.
-fn table(head: &[&str], rows: impl Iterator<Item = Vec<String>>, room: usize) -> (String, usize) {
-    let line = |cells: Vec<String>| markdown_table::row(cells.iter().map(|cell| escaped(cell)));
-    let (rows, left) = fitting(rows.map(line), room);
-    (markdown_table::header(head.iter().map(|title| (*title, Align::Left))) + &rows, left)
+/// A table with a header and the rows that fit into `max_bytes` bytes. Also returns how many rows do not fit.
+fn table(headings: &[&str], rows: impl Iterator<Item = Vec<String>>, max_bytes: usize) -> (String, usize) {
+    let line = |cells: Vec<String>| markdown_table::row(cells.iter().map(|cell| escape_markdown(cell)));
+    let (rows, omitted) = take_within(rows.map(line), max_bytes);
+    (markdown_table::header(headings.iter().map(|title| (*title, Align::Left))) + &rows, omitted)
 }
 
-/// The lines that fit into `room` bytes, and how many do not.
-fn fitting(lines: impl Iterator<Item = String>, room: usize) -> (String, usize) {
-    let (mut text, mut left) = (String::new(), 0);
+/// Joins the lines that fit into `max_bytes` bytes. Also returns the number of omitted lines.
+fn take_within(lines: impl Iterator<Item = String>, max_bytes: usize) -> (String, usize) {
+    let (mut text, mut omitted) = (String::new(), 0);
     for line in lines {
-        match text.len() + line.len() <= room {
+        match text.len() + line.len() <= max_bytes {
             true => text += &line,
-            false => left += 1,
+            false => omitted += 1,
         }
     }
-    (text, left)
+    (text, omitted)
 }
 
-/// Text that says how many items were left out. Empty if there are none.
-fn more(count: usize, noun: &str) -> String {
+/// Formats "and N more ...". Empty if `count` is 0.
+fn omitted_note(count: usize, noun: &str) -> String {
     match count {
         0 => String::new(),
-        _ => format!("\nand {}\n", counted(count as u64, &format!("more {noun}"))),
+        _ => format!("\nand {}\n", pluralize(count as u64, &format!("more {noun}"))),
     }
 }
 
 /// Escapes inline Markdown. The table writer escapes `|`.
-fn escaped(text: &str) -> String {
+fn escape_markdown(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in printable(text).chars() {
         if "\\`*_[]<>&~#!$".contains(c) {

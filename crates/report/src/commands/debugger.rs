@@ -1,27 +1,30 @@
-//! Turns the answers of the debugger into text.
+//! Formats the debugger's responses as text.
 
 use crate::commands::breakpoints::{self, describe_hit, label};
 use crate::sections::explanation;
 use crate::sections::headline::heading;
-use crate::text::format::{counted, grouped, printable};
-use crate::text::styled::{Page, Style};
-use crate::timeline::text::columns::Table;
-use crate::timeline::text::{line_at, logged_after, message_at};
+use crate::text::format::{format_number, pluralize, printable};
+use crate::text::styled::{Style, StyledText};
+use crate::timeline::trace::columns::Table;
+use crate::timeline::trace::{describe_message, line_at, log_lines_after};
 use unicode_width::UnicodeWidthStr;
-use whitewater_campaign::debug::causes::{Airborne, Link, Pending};
-use whitewater_campaign::debug::command::{Command, VERBS, Verb};
-use whitewater_campaign::debug::still::{NodeStill, Still};
-use whitewater_campaign::debug::{Answer, Debugger, Input, Reason};
+use whitewater_campaign::debug::causes::{CauseLink, InFlightMessage, PendingRequest};
+use whitewater_campaign::debug::command::{COMMANDS, Command, CommandSpec};
+use whitewater_campaign::debug::paused::{PausedCluster, PausedNode};
+use whitewater_campaign::debug::{Debugger, Input, Response, StopReason};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
-use whitewater_scenario::predicate::Mistake;
-use whitewater_scenario::text::names;
-use whitewater_sim::expectations::span;
+use whitewater_scenario::predicate::SyntaxError;
+use whitewater_scenario::text::node_names;
+use whitewater_sim::expectations::format_duration;
 use whitewater_sim::trace::{DiskState, Record};
 use whitewater_sim::verdict::Verdict;
 
-/// The default number of lines in an answer.
-const LINES: usize = 20;
+#[doc(hidden)]
+pub use crate::compat::debugger::*;
+
+/// The default number of lines in a response.
+const MAX_LINES: usize = 20;
 
 /// The width of the first column of `help`.
 const USAGE_WIDTH: usize = 28;
@@ -29,194 +32,204 @@ const USAGE_WIDTH: usize = 28;
 /// The prompt: the step, the time, and the step at which the run was changed, if it was.
 #[must_use]
 pub fn prompt(debugger: &Debugger) -> String {
-    let moment = debugger.moment();
-    let left =
-        debugger.left_at().map_or(String::new(), |step| format!(", modified at step {}", grouped(step)));
-    format!("step {}, {}{left}> ", grouped(moment.step), span(moment.time))
+    let moment = debugger.current_stop();
+    let modified = debugger
+        .first_edit_step()
+        .map_or(String::new(), |step| format!(", modified at step {}", format_number(step)));
+    format!("step {}, {}{modified}> ", format_number(moment.step), format_duration(moment.time))
 }
 
-/// Like [`answer`], with the breakpoints on conditions that `input` sets or lists.
+/// Like [`answer`], but also lists the conditional breakpoints that `input` sets or asks for.
 #[must_use]
-pub fn response(debugger: &Debugger, input: &Input, told: &Answer) -> Page {
-    let Answer::Breaks(breaks) = told else { return answer(debugger, told) };
-    let conditions = debugger.condition_breaks().iter().filter(|one| {
-        matches!(input, Input::BreakWhen(condition) if *condition == one.condition)
+pub fn response(debugger: &Debugger, input: &Input, reply: &Response) -> StyledText {
+    let Response::Breaks(breakpoints) = reply else { return answer(debugger, reply) };
+    let conditions = debugger.condition_breaks().iter().filter(|bp| {
+        matches!(input, Input::BreakWhen(condition) if *condition == bp.condition)
             || matches!(input, Input::Command(Command::Breaks))
     });
-    listed("no breakpoints", breakpoints::lines(breaks, conditions))
+    join_or("no breakpoints", breakpoints::lines(breakpoints, conditions))
 }
 
-/// An answer as text.
+/// Formats the debugger's response to a command.
 #[must_use]
-pub fn answer(debugger: &Debugger, answer: &Answer) -> Page {
+pub fn answer(debugger: &Debugger, answer: &Response) -> StyledText {
     match answer {
-        Answer::Here(reasons) => here(debugger, reasons),
-        Answer::Breaks(breaks) => listed("no breakpoints", breakpoints::lines(breaks, [])),
-        Answer::Deleted(count) => said(&format!("deleted {}", counted(*count as u64, "breakpoint"))),
-        Answer::Nodes(still) => nodes(still),
-        Answer::Node(still, node) => one_node(still, *node),
-        Answer::Log(node, from) => log(&node.log, node.covered, *from, node),
-        Answer::Disk(node) => disk(node),
-        Answer::Net(flying) => net(debugger, flying),
-        Answer::Clients(pending) => {
-            let now = debugger.moment().time;
-            listed("no pending requests", pending.iter().map(|one| waits(one, now)))
+        Response::Here(reasons) => current_step(debugger, reasons),
+        Response::Breaks(breakpoints) => join_or("no breakpoints", breakpoints::lines(breakpoints, [])),
+        Response::Deleted(count) => text_line(&format!("deleted {}", pluralize(*count as u64, "breakpoint"))),
+        Response::Nodes(cluster) => nodes(cluster),
+        Response::Node(cluster, node) => node_details(cluster, *node),
+        Response::Log(node, from) => log(&node.log, node.covered, *from, node),
+        Response::Disk(node) => disk_contents(node),
+        Response::Net(in_flight) => in_flight_messages(debugger, in_flight),
+        Response::Clients(pending) => {
+            let now = debugger.current_stop().time;
+            join_or("no pending requests", pending.iter().map(|request| pending_request(request, now)))
         }
-        Answer::Trace(count) => trace(debugger, *count),
-        Answer::Causes(links) => causes(debugger, links),
-        Answer::Why(story) => explanation::told(&debugger.recording().verdict, story),
-        Answer::Left => left(debugger),
-        Answer::Undone => match debugger.left_at() {
-            None => said("change undone; back to the original run"),
-            Some(_) => said("change undone"),
+        Response::Trace(count) => trace(debugger, *count),
+        Response::Causes(links) => causes(debugger, links),
+        Response::Why(explanation) => {
+            explanation::explanation_text(&debugger.stop_index().verdict, explanation)
+        }
+        Response::Left => run_modified(debugger),
+        Response::Undone => match debugger.first_edit_step() {
+            None => text_line("change undone; back to the original run"),
+            Some(_) => text_line("change undone"),
         },
-        Answer::Save(file, _) => said(&format!("saved to {}", printable(file))),
-        Answer::Help(None) => help(),
-        Answer::Help(Some(verb)) => usage(verb),
-        Answer::Cannot(why) => cannot(why),
-        Answer::Quit => Page::new(),
+        Response::Save(file, _) => text_line(&format!("saved to {}", printable(file))),
+        Response::Help(None) => help(),
+        Response::Help(Some(command)) => usage(command),
+        Response::Cannot(message) => command_error(message),
+        Response::Quit => StyledText::new(),
     }
 }
 
-/// The text for a command that cannot be done.
+/// Formats the error for a command that cannot be executed.
 #[must_use]
-pub fn cannot(why: &str) -> Page {
-    let mut page = Page::new();
-    page.plain("  ").add(Style::Notice, printable(why)).end_line();
-    page
+pub fn command_error(message: &str) -> StyledText {
+    let mut text = StyledText::new();
+    text.plain("  ").add(Style::Notice, printable(message)).end_line();
+    text
 }
 
-/// The error in a command, with a mark below its position.
+/// Formats a syntax error in a command, with carets under its position.
 #[must_use]
-pub fn mistaken(line: &str, mistake: &Mistake) -> Page {
-    const LONGEST: usize = 100;
-    let mut page = Page::new();
-    page.plain("  ").add(Style::Bad, printable(&mistake.message)).end_line();
-    if line.len() <= LONGEST && line.is_char_boundary(mistake.at.min(line.len())) {
-        let before = line[..mistake.at.min(line.len())].width();
-        let width = line.get(mistake.at..mistake.at + mistake.width).map_or(1, |word| word.width());
-        page.plain(format!("    {}", printable(line))).end_line();
-        page.plain(format!("    {}{}", " ".repeat(before), "^".repeat(width))).end_line();
+pub fn syntax_error(line: &str, error: &SyntaxError) -> StyledText {
+    const MAX_ECHO_LEN: usize = 100;
+    let mut text = StyledText::new();
+    text.plain("  ").add(Style::Bad, printable(&error.message)).end_line();
+    if line.len() <= MAX_ECHO_LEN && line.is_char_boundary(error.at.min(line.len())) {
+        let column = line[..error.at.min(line.len())].width();
+        let width = line.get(error.at..error.at + error.width).map_or(1, |word| word.width());
+        text.plain(format!("    {}", printable(line))).end_line();
+        text.plain(format!("    {}{}", " ".repeat(column), "^".repeat(width))).end_line();
     }
-    if let Some(help) = &mistake.help {
-        page.plain(format!("  {}", printable(help))).end_line();
+    if let Some(help) = &error.help {
+        text.plain(format!("  {}", printable(help))).end_line();
     }
-    page
+    text
 }
 
-fn said(what: &str) -> Page {
-    let mut page = Page::new();
-    page.plain(format!("  {what}")).end_line();
-    page
+fn text_line(message: &str) -> StyledText {
+    let mut text = StyledText::new();
+    text.plain(format!("  {message}")).end_line();
+    text
 }
 
-/// Joins pages, or shows the text `nothing` if there are none.
-fn listed(nothing: &str, pages: impl IntoIterator<Item = Page>) -> Page {
-    let mut all = Page::new();
-    pages.into_iter().for_each(|page| _ = all.append(page));
-    if all.is_empty() { said(nothing) } else { all }
+/// Concatenates `parts`, or returns the line `placeholder` if there are none.
+fn join_or(placeholder: &str, parts: impl IntoIterator<Item = StyledText>) -> StyledText {
+    let mut joined = StyledText::new();
+    parts.into_iter().for_each(|text| _ = joined.append(text));
+    if joined.is_empty() { text_line(placeholder) } else { joined }
 }
 
-/// What happened at the current moment, and why the debugger stopped here.
-fn here(debugger: &Debugger, reasons: &[Reason]) -> Page {
-    let records = &debugger.recording().verdict.trace;
-    let range = debugger.recording().records_of(debugger.cursor());
-    let mut page = Page::new();
-    for place in range.clone() {
-        if place < range.start + LINES {
-            page.plain(line_at(records, place, &debugger.plan().timeline)).end_line();
+/// Formats the trace records of the current step and the reasons why the debugger stopped.
+fn current_step(debugger: &Debugger, reasons: &[StopReason]) -> StyledText {
+    let records = &debugger.stop_index().verdict.trace;
+    let range = debugger.stop_index().records_of(debugger.cursor());
+    let mut text = StyledText::new();
+    for index in range.clone() {
+        if index < range.start + MAX_LINES {
+            text.plain(line_at(records, index, &debugger.plan().timeline)).end_line();
         }
-        logged_after(records, place, debugger.log()).for_each(|line| _ = page.plain(line).end_line());
+        log_lines_after(records, index, debugger.log()).for_each(|line| _ = text.plain(line).end_line());
     }
-    if let Some(more) = range.len().checked_sub(LINES).filter(|more| *more > 0) {
-        page.plain(format!("  and {}", counted(more as u64, "more line"))).end_line();
+    if let Some(omitted) = range.len().checked_sub(MAX_LINES).filter(|omitted| *omitted > 0) {
+        text.plain(format!("  and {}", pluralize(omitted as u64, "more line"))).end_line();
     }
-    for one in debugger.condition_breaks().iter().filter(|one| one.moments.contains(&debugger.cursor())) {
-        label(&mut page, one.number, &one.condition.to_string()).end_line();
+    for bp in debugger.condition_breaks().iter().filter(|bp| bp.moments.contains(&debugger.cursor())) {
+        label(&mut text, bp.number, &bp.condition.to_string()).end_line();
     }
-    reasons.iter().for_each(|why| _ = page.append(reason(debugger, why)));
-    page
+    reasons.iter().for_each(|cause| _ = text.append(stop_reason(debugger, cause)));
+    text
 }
 
-fn reason(debugger: &Debugger, reason: &Reason) -> Page {
-    let mut page = Page::new();
-    match reason {
-        Reason::Trap(number, trap, hit) => _ = label(&mut page, *number, &describe_hit(trap, hit)),
-        Reason::Finding(finding) => {
-            page.plain("  ").add(Style::Bad, "FAIL ").add(Style::Strong, heading(finding.property));
-            finding.facts.iter().for_each(|fact| {
-                page.end_line().plain(format!("      {}", printable(&fact.text)));
-                let at = format!("   at {}, step {}", span(fact.at.time), grouped(fact.at.step));
-                page.add(Style::Dim, at);
+fn stop_reason(debugger: &Debugger, stop_reason: &StopReason) -> StyledText {
+    let mut text = StyledText::new();
+    match stop_reason {
+        StopReason::Trap(number, breakpoint, hit) => {
+            _ = label(&mut text, *number, &describe_hit(breakpoint, hit))
+        }
+        StopReason::Finding(violation) => {
+            text.plain("  ").add(Style::Bad, "FAIL ").add(Style::Strong, heading(violation.property));
+            violation.facts.iter().for_each(|fact| {
+                text.end_line().plain(format!("      {}", printable(&fact.text)));
+                let at =
+                    format!("   at {}, step {}", format_duration(fact.at.time), format_number(fact.at.step));
+                text.add(Style::Dim, at);
             });
         }
-        Reason::Start => _ = page.plain("  start of the run"),
-        Reason::End => {
-            _ = page.plain(format!("  end of the run: {}", outcome(&debugger.recording().verdict)))
+        StopReason::Start => _ = text.plain("  start of the run"),
+        StopReason::End => {
+            _ = text.plain(format!("  end of the run: {}", outcome(&debugger.stop_index().verdict)))
         }
     }
-    page.end_line();
-    page
+    text.end_line();
+    text
 }
 
-/// Names a run and gives its result.
+/// Formats the scenario, seed and system of a run, followed by its result.
 #[must_use]
-pub fn result(verdict: &Verdict) -> Page {
+pub fn result(verdict: &Verdict) -> StyledText {
     let Verdict { scenario, seed, system, .. } = verdict;
-    let mut page = Page::new();
-    page.plain(printable(&format!("{scenario}, seed {seed}, on `{system}`: ")))
+    let mut text = StyledText::new();
+    text.plain(printable(&format!("{scenario}, seed {seed}, on `{system}`: ")))
         .plain(outcome(verdict))
         .end_line();
-    let facts = verdict.failures().take(1).flat_map(|finding| &finding.facts);
-    facts.for_each(|fact| _ = page.append(said(&fact.text)));
-    page
+    let facts = verdict.failures().take(1).flat_map(|violation| &violation.facts);
+    facts.for_each(|fact| _ = text.append(text_line(&fact.text)));
+    text
 }
 
-/// The result of a run.
+/// Describes the first violation of a run or, if there is none, its unmet expectations.
 fn outcome(verdict: &Verdict) -> String {
     match verdict.failures().next() {
         None => {
-            let clean = format!("no violation in {}", counted(verdict.steps, "step"));
-            verdict.unmet().fold(clean, |text, unmet| format!("{text}; {}", printable(&unmet.sentence())))
+            let passed = format!("no violation in {}", pluralize(verdict.steps, "step"));
+            verdict
+                .unmet()
+                .fold(passed, |summary, unmet| format!("{summary}; {}", printable(&unmet.sentence())))
         }
-        Some(finding) => format!("{} at step {}", heading(finding.property), grouped(finding.at.step)),
+        Some(violation) => {
+            format!("{} at step {}", heading(violation.property), format_number(violation.at.step))
+        }
     }
 }
 
-fn left(debugger: &Debugger) -> Page {
-    let mut page = here(debugger, &[]);
-    page.plain("  ").add(Style::Notice, "run modified");
-    page.plain(format!("; new result: {}", outcome(&debugger.recording().verdict))).end_line();
-    page
+fn run_modified(debugger: &Debugger) -> StyledText {
+    let mut text = current_step(debugger, &[]);
+    text.plain("  ").add(Style::Notice, "run modified");
+    text.plain(format!("; new result: {}", outcome(&debugger.stop_index().verdict))).end_line();
+    text
 }
 
-/// The nodes, one on each line.
-pub(crate) fn nodes(still: &Still) -> Page {
-    let mut page = Page::new();
-    for node in &still.nodes {
-        let look = &node.look;
-        page.plain(format!("  {:<3} ", node.node.to_string()));
-        page.add(style(node), format!("{:<9}", part(node)));
-        // A node that is down has only its disk, which holds neither commitIndex nor lastApplied.
+/// Formats one status line per node.
+pub(crate) fn nodes(cluster: &PausedCluster) -> StyledText {
+    let mut text = StyledText::new();
+    for node in &cluster.nodes {
+        let state = &node.look;
+        text.plain(format!("  {:<3} ", node.node.to_string()));
+        text.add(role_style(node), format!("{:<9}", role_name(node)));
+        // Only the durable state of a crashed node is known. commitIndex and lastApplied are volatile.
         let (term, commit, applied, last) = match node.server.up {
             true => {
-                (look.term, look.commit_index.to_string(), look.last_applied.to_string(), look.last_index)
+                (state.term, state.commit_index.to_string(), state.last_applied.to_string(), state.last_index)
             }
             false => (node.hard_state.term, "-".to_owned(), "-".to_owned(), last_on_disk(node)),
         };
-        page.plain(format!("  term {term:<3} commit {commit:<4} applied {applied:<4} last {last:<4}"));
-        let remarks = remarks(node, still.time).join(", ");
-        page.plain(format!("  {remarks}").trim_end()).end_line();
+        text.plain(format!("  term {term:<3} commit {commit:<4} applied {applied:<4} last {last:<4}"));
+        let notes = node_notes(node, cluster.time).join(", ");
+        text.plain(format!("  {notes}").trim_end()).end_line();
     }
-    page
+    text
 }
 
 /// The last index of a node's durable log. The entries that a snapshot covers may be unknown.
-fn last_on_disk(node: &NodeStill) -> Index {
+fn last_on_disk(node: &PausedNode) -> Index {
     node.covered_on_disk.max(node.stored.len() as Index)
 }
 
-fn part(node: &NodeStill) -> &'static str {
+fn role_name(node: &PausedNode) -> &'static str {
     match (node.server.up, node.look.role) {
         (false, _) => "down",
         (true, Role::Follower) => "follower",
@@ -225,7 +238,7 @@ fn part(node: &NodeStill) -> &'static str {
     }
 }
 
-fn style(node: &NodeStill) -> Style {
+fn role_style(node: &PausedNode) -> Style {
     match (node.server.up, node.look.role) {
         (false, _) => Style::Bad,
         (true, Role::Follower) => Style::Plain,
@@ -234,145 +247,144 @@ fn style(node: &NodeStill) -> Style {
     }
 }
 
-/// Unusual facts about a node, and when its timers expire.
-fn remarks(node: &NodeStill, now: Nanos) -> Vec<String> {
-    let NodeStill { server, cut_off, .. } = node;
-    let mut remarks = Vec::new();
-    let mut remark = |holds: bool, text: String| remarks.extend(holds.then_some(text));
-    remark(!server.up, "on disk".to_owned());
-    remark(server.paused, "paused".to_owned());
-    remark(server.blocked, format!("waiting for fsync in step {}", grouped(server.step)));
-    remark(server.inbox > 0, format!("{} queued", counted(server.inbox as u64, "event")));
-    remark(*cut_off != 0, format!("cannot reach {}", names(*cut_off)));
-    remark(node.disk != DiskState::Works, disk_state(node.disk).to_owned());
+/// Lists a node's abnormal conditions (paused, partitioned, ...) and when its timers expire.
+fn node_notes(node: &PausedNode, now: Nanos) -> Vec<String> {
+    let PausedNode { server, cut_off, .. } = node;
+    let mut notes = Vec::new();
+    let mut note_if = |applies: bool, note: String| notes.extend(applies.then_some(note));
+    note_if(!server.up, "on disk".to_owned());
+    note_if(server.paused, "paused".to_owned());
+    note_if(server.blocked, format!("waiting for fsync in step {}", format_number(server.step)));
+    note_if(server.inbox > 0, format!("{} queued", pluralize(server.inbox as u64, "event")));
+    note_if(*cut_off != 0, format!("cannot reach {}", node_names(*cut_off)));
+    note_if(node.disk != DiskState::Works, disk_state(node.disk).to_owned());
     for (timer, due) in [("election timer", server.election), ("interval timer", server.interval)] {
         if let Some(due) = due.filter(|_| server.up) {
-            remark(true, format!("{timer} in {}", span(due.saturating_sub(now))));
+            note_if(true, format!("{timer} in {}", format_duration(due.saturating_sub(now))));
         }
     }
-    remarks
+    notes
 }
 
-fn one_node(still: &Still, node: NodeId) -> Page {
-    let node = &still.nodes[node.slot()];
-    let NodeStill { look, server, hard_state, stored, unsynced, .. } = node;
-    let last = node.log.last().map_or(String::new(), |entry| format!(" (term {})", entry.term));
-    let mut page = Page::new();
-    let mut line = |label: &str, text: String| {
-        page.add(Style::Dim, format!("  {label:<8}")).plain(text).end_line();
+fn node_details(cluster: &PausedCluster, node: NodeId) -> StyledText {
+    let node = &cluster.nodes[node.slot()];
+    let PausedNode { look, server, hard_state, stored, unsynced, .. } = node;
+    let last_term = node.log.last().map_or(String::new(), |entry| format!(" (term {})", entry.term));
+    let mut text = StyledText::new();
+    let mut line = |label: &str, value: String| {
+        text.add(Style::Dim, format!("  {label:<8}")).plain(value).end_line();
     };
     if server.up {
-        line(&node.node.to_string(), format!("{} in term {}", part(node), look.term));
+        line(&node.node.to_string(), format!("{} in term {}", role_name(node), look.term));
         line(
             "log",
             format!(
-                "last index {}{last}{}, commitIndex {}, lastApplied {}",
+                "last index {}{last_term}{}, commitIndex {}, lastApplied {}",
                 look.last_index,
-                snapshot(node.covered),
+                snapshot_suffix(node.covered),
                 look.commit_index,
                 look.last_applied
             ),
         );
     } else {
         line(&node.node.to_string(), format!("down, with term {} on disk", hard_state.term));
-        line("log", format!("last index {}{last}{} on disk", last_on_disk(node), snapshot(node.covered)));
+        line(
+            "log",
+            format!("last index {}{last_term}{} on disk", last_on_disk(node), snapshot_suffix(node.covered)),
+        );
     }
     let vote = hard_state.vote.map_or("none".to_owned(), |vote| vote.to_string());
-    let unsynced = counted(*unsynced as u64, "unsynced write");
+    let unsynced = pluralize(*unsynced as u64, "unsynced write");
     line(
         "disk",
         format!(
             "term {}, votedFor {vote}, {} durable{}, {unsynced}, {}",
             hard_state.term,
-            entries(stored.len()),
-            snapshot(node.covered_on_disk),
+            entry_count(stored.len()),
+            snapshot_suffix(node.covered_on_disk),
             disk_state(node.disk)
         ),
     );
-    let due = |due: Option<Nanos>| match due.filter(|_| server.up) {
+    let format_due = |due: Option<Nanos>| match due.filter(|_| server.up) {
         None => "not set".to_owned(),
-        Some(due) => format!("in {}", span(due.saturating_sub(still.time))),
+        Some(due) => format!("in {}", format_duration(due.saturating_sub(cluster.time))),
     };
-    line("timers", format!("election {}, interval {}", due(server.election), due(server.interval)));
-    let started = counted(server.life, "time");
+    line(
+        "timers",
+        format!("election {}, interval {}", format_due(server.election), format_due(server.interval)),
+    );
+    let started = pluralize(server.life, "time");
     line(
         "process",
         format!(
             "started {started}, {} queued, clock {}",
-            counted(server.inbox as u64, "event"),
-            span(server.clock)
+            pluralize(server.inbox as u64, "event"),
+            format_duration(server.clock)
         ),
     );
-    let shown = [
+    let flags = [
         (server.paused, "paused".to_owned()),
-        (server.blocked, format!("waiting for fsync in step {}", grouped(server.step))),
-        (node.cut_off != 0, format!("cannot reach {}", names(node.cut_off))),
+        (server.blocked, format!("waiting for fsync in step {}", format_number(server.step))),
+        (node.cut_off != 0, format!("cannot reach {}", node_names(node.cut_off))),
     ];
-    shown.into_iter().filter(|(holds, _)| *holds).for_each(|(_, text)| line("", text));
+    flags.into_iter().filter(|(applies, _)| *applies).for_each(|(_, flag)| line("", flag));
     for (peer, progress) in &node.progress {
-        line(
-            "peer",
-            format!(
-                "{:<3} matchIndex {:<4} nextIndex {}",
-                peer.to_string(),
-                progress.match_index,
-                progress.next_index
-            ),
-        );
+        let (peer, matched, next) = (peer.to_string(), progress.match_index, progress.next_index);
+        line("peer", format!("{peer:<3} matchIndex {matched:<4} nextIndex {next}"));
     }
-    page
+    text
 }
 
-fn entries(count: usize) -> String {
-    format!("{} {}", grouped(count as u64), if count == 1 { "entry" } else { "entries" })
+fn entry_count(count: usize) -> String {
+    format!("{} {}", format_number(count as u64), if count == 1 { "entry" } else { "entries" })
 }
 
-/// Text about the snapshot that a log begins with, if there is one.
-fn snapshot(covered: Index) -> String {
-    if covered > 0 { format!(", snapshot at index {covered}") } else { String::new() }
+/// Formats ", snapshot at index N". Empty if there is no snapshot.
+fn snapshot_suffix(snapshot_index: Index) -> String {
+    if snapshot_index > 0 { format!(", snapshot at index {snapshot_index}") } else { String::new() }
 }
 
-/// The entries of a log from an index on. Entries up to `covered` are in a snapshot.
-fn log(log: &[Entry], covered: Index, from: Index, node: &NodeStill) -> Page {
+/// Formats the log entries starting at index `from`. Entries up to `snapshot_index` are in a snapshot.
+fn log(log: &[Entry], snapshot_index: Index, from: Index, node: &PausedNode) -> StyledText {
     let from = match usize::try_from(from).unwrap_or(usize::MAX) {
-        0 => log.len().saturating_sub(LINES),
+        0 => log.len().saturating_sub(MAX_LINES),
         from => from - 1,
     };
     if from >= log.len() {
-        return said("no entries");
+        return text_line("no entries");
     }
-    let mut page = Page::new();
-    page.add(Style::Dim, "  index  term  command      status").end_line();
+    let mut text = StyledText::new();
+    text.add(Style::Dim, "  index  term  command      status").end_line();
     if from > 0 {
-        page.add(Style::Dim, format!("  ({} omitted)", entries(from))).end_line();
+        text.add(Style::Dim, format!("  ({} omitted)", entry_count(from))).end_line();
     }
-    let there = log.iter().enumerate().skip(from);
-    for (place, entry) in there.clone().take(LINES) {
-        let index = place as Index + 1;
+    let remaining = log.iter().enumerate().skip(from);
+    for (index, entry) in remaining.clone().take(MAX_LINES) {
+        let index = index as Index + 1;
         let command = entry.command.map_or("no command".to_owned(), |command| command.to_string());
-        let known = match (index <= node.look.commit_index, index <= covered) {
+        let status = match (index <= node.look.commit_index, index <= snapshot_index) {
             (true, true) => "committed, in a snapshot",
             (true, false) => "committed",
             (false, true) => "in a snapshot",
             (false, false) => "",
         };
-        let line = format!("  {index:>5}  {:>4}  {command:<12} {known}", entry.term);
-        page.plain(line.trim_end()).end_line();
+        let line = format!("  {index:>5}  {:>4}  {command:<12} {status}", entry.term);
+        text.plain(line.trim_end()).end_line();
     }
-    let more = there.count().saturating_sub(LINES);
-    if more > 0 {
-        page.add(Style::Dim, format!("  ({} omitted)", entries(more))).end_line();
+    let omitted = remaining.count().saturating_sub(MAX_LINES);
+    if omitted > 0 {
+        text.add(Style::Dim, format!("  ({} omitted)", entry_count(omitted))).end_line();
     }
-    page
+    text
 }
 
-fn disk(node: &NodeStill) -> Page {
+fn disk_contents(node: &PausedNode) -> StyledText {
     let vote = node.hard_state.vote.map_or("none".to_owned(), |vote| vote.to_string());
-    let unsynced = counted(node.unsynced as u64, "unsynced write");
+    let unsynced = pluralize(node.unsynced as u64, "unsynced write");
     let state = disk_state(node.disk);
-    let mut page = said(&format!("term {}, votedFor {vote}; {unsynced}; {state}", node.hard_state.term));
-    page.append(log(&node.stored, node.covered_on_disk, 0, node));
-    page
+    let mut text = text_line(&format!("term {}, votedFor {vote}; {unsynced}; {state}", node.hard_state.term));
+    text.append(log(&node.stored, node.covered_on_disk, 0, node));
+    text
 }
 
 fn disk_state(state: DiskState) -> &'static str {
@@ -386,83 +398,88 @@ fn disk_state(state: DiskState) -> &'static str {
     }
 }
 
-fn net(debugger: &Debugger, flying: &[Airborne]) -> Page {
-    let now = debugger.moment().time;
-    let trace = &debugger.recording().verdict.trace;
-    let one = |airborne: &Airborne| {
-        let Airborne { number, place, flight } = airborne;
-        let sent: &Record = &trace[*place];
-        let due =
-            flight.due.map_or("held".to_owned(), |due| format!("due in {}", span(due.saturating_sub(now))));
-        let copy = if flight.copy { ", duplicate" } else { "" };
-        let mut page = Page::new();
-        page.add(Style::Strong, format!("  #{number:<6}"));
-        page.plain(format!(
+fn in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage]) -> StyledText {
+    let now = debugger.current_stop().time;
+    let trace = &debugger.stop_index().verdict.trace;
+    let message_line = |message: &InFlightMessage| {
+        let InFlightMessage { number, place: index, flight } = message;
+        let sent: &Record = &trace[*index];
+        let due = flight
+            .due
+            .map_or("held".to_owned(), |due| format!("due in {}", format_duration(due.saturating_sub(now))));
+        let duplicate = if flight.copy { ", duplicate" } else { "" };
+        let mut text = StyledText::new();
+        text.add(Style::Strong, format!("  #{number:<6}"));
+        text.plain(format!(
             "{:<3} -> {:<3} {}",
             flight.from.to_string(),
             flight.to.to_string(),
-            message_at(sent)
+            describe_message(sent)
         ));
-        let when = format!("   sent at {} in step {}, {due}{copy}", span(sent.time), grouped(flight.sent_in));
-        page.add(Style::Dim, when).end_line();
-        page
+        let timing = format!(
+            "   sent at {} in step {}, {due}{duplicate}",
+            format_duration(sent.time),
+            format_number(flight.sent_in)
+        );
+        text.add(Style::Dim, timing).end_line();
+        text
     };
-    listed("no messages in flight", flying.iter().map(one))
+    join_or("no messages in flight", in_flight.iter().map(message_line))
 }
 
-fn waits(pending: &Pending, now: Nanos) -> Page {
-    let Pending { client, serial, since, node, asked } = *pending;
-    let asked = if asked > 1 { format!(", {}", counted(asked, "attempt")) } else { String::new() };
-    said(&format!(
-        "c{client}#{serial:<4} sent to {node}, pending for {}{asked}",
-        span(now.saturating_sub(since))
+fn pending_request(pending: &PendingRequest, now: Nanos) -> StyledText {
+    let PendingRequest { client, serial, since, node, asked: attempts } = *pending;
+    let attempts = if attempts > 1 { format!(", {}", pluralize(attempts, "attempt")) } else { String::new() };
+    text_line(&format!(
+        "c{client}#{serial:<4} sent to {node}, pending for {}{attempts}",
+        format_duration(now.saturating_sub(since))
     ))
 }
 
-/// The last lines of the short trace up to the current moment.
-fn trace(debugger: &Debugger, count: usize) -> Page {
-    let records = &debugger.recording().verdict.trace;
+/// Formats the last `count` rows of the condensed trace up to the current step.
+fn trace(debugger: &Debugger, count: usize) -> StyledText {
+    let records = &debugger.stop_index().verdict.trace;
     let plan = debugger.plan();
     let table = Table::with_log(
         records,
-        0..debugger.moment().noted,
+        0..debugger.current_stop().noted,
         &plan.timeline,
         plan.nodes.into(),
         debugger.log(),
     );
-    table.last(count).page("")
+    table.keep_last(count).render("")
 }
 
-fn causes(debugger: &Debugger, links: &[Link]) -> Page {
-    let records = &debugger.recording().verdict.trace;
-    let one = |link: &Link| {
-        let mut page = Page::new();
-        page.plain(line_at(records, link.place, &debugger.plan().timeline));
+fn causes(debugger: &Debugger, links: &[CauseLink]) -> StyledText {
+    let records = &debugger.stop_index().verdict.trace;
+    let link_line = |link: &CauseLink| {
+        let mut text = StyledText::new();
+        text.plain(line_at(records, link.place, &debugger.plan().timeline));
         if link.repeated > 0 {
-            page.add(Style::Dim, format!("   (after {})", counted(link.repeated, "earlier repeat")));
+            text.add(Style::Dim, format!("   (after {})", pluralize(link.repeated, "earlier repeat")));
         }
-        page.end_line();
-        page
+        text.end_line();
+        text
     };
-    listed("this step has no recorded cause", links.iter().map(one))
+    join_or("this step has no recorded cause", links.iter().map(link_line))
 }
 
-fn help() -> Page {
-    let mut page = Page::new();
-    for verb in &VERBS {
-        let names: Vec<&str> = verb.names.iter().copied().take(2).collect();
-        let usage = format!("{} {}", names.join(", "), verb.takes);
-        page.plain("  ");
+fn help() -> StyledText {
+    let mut text = StyledText::new();
+    for command in &COMMANDS {
+        let names: Vec<&str> = command.names.iter().copied().take(2).collect();
+        let usage = format!("{} {}", names.join(", "), command.takes);
+        text.plain("  ");
         match usage.len() < USAGE_WIDTH {
-            true => page.add(Style::Strong, format!("{usage:<USAGE_WIDTH$}")),
-            false => page.add(Style::Strong, usage).end_line().plain(" ".repeat(USAGE_WIDTH + 2)),
+            true => text.add(Style::Strong, format!("{usage:<USAGE_WIDTH$}")),
+            false => text.add(Style::Strong, usage).end_line().plain(" ".repeat(USAGE_WIDTH + 2)),
         };
-        page.plain(verb.about).end_line();
+        text.plain(command.about).end_line();
     }
-    page.plain("  An empty line repeats the last command.").end_line();
-    page
+    text.plain("  An empty line repeats the last command.").end_line();
+    text
 }
 
-fn usage(verb: &Verb) -> Page {
-    said(&format!("{}   {}", verb.usage(), verb.about))
+fn usage(command: &CommandSpec) -> StyledText {
+    text_line(&format!("{}   {}", command.usage(), command.about))
 }

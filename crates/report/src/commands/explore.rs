@@ -1,21 +1,24 @@
 //! The result of an exploration, as text and as JSON.
 
-use crate::documents::run::Env;
+use crate::documents::run_json::Env;
 use crate::encoding::exemptions::WaiverJson;
-use crate::encoding::tagged::{Tagged, Titled, document, json_line};
+use crate::encoding::tagged::{TaggedDocument, TaggedLine, document, json_line};
 use crate::sections::exemptions::waiver_note;
 use crate::sections::headline::heading;
 use crate::subject::quoted;
-use crate::text::format::{counted, printable};
-use crate::text::styled::{Flow, Page, Style};
+use crate::text::format::{pluralize, printable};
+use crate::text::styled::{Style, StyledText, Wrap};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use whitewater_campaign::explore::{End, Explored, Outcome};
+use whitewater_campaign::explore::{EndReason, ExploreResult, Outcome};
 use whitewater_check::exemptions::{Exemptions, Waiver};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::explore::{Bounds, Grain, Reached};
+use whitewater_sim::explore::{Bounds, Granularity, ScheduleProgress};
+
+#[doc(hidden)]
+pub use crate::compat::explore::*;
 
 /// The value of `format` in this JSON.
 const FORMAT: &str = "whitewater/explored";
@@ -23,7 +26,7 @@ const FORMAT: &str = "whitewater/explored";
 /// The version of this format.
 const VERSION: u32 = 1;
 
-/// What no search includes.
+/// The behaviours that exploration never models.
 const NOT_MODELLED: [&str; 7] = [
     "reads, client retries, and requests to followers",
     "slow or faulty disks, and unsynced writes that survive a crash",
@@ -34,54 +37,54 @@ const NOT_MODELLED: [&str; 7] = [
     "liveness and protocol invariants other than log_order",
 ];
 
-/// A schedule that was found.
+/// A schedule that violates a property.
 #[derive(Clone, Debug)]
-pub struct Shown {
+pub struct Counterexample {
     /// The violated property.
     pub property: Property,
-    /// The step of the run that shows the violation.
+    /// The step at which the violation occurs.
     pub step: u64,
-    /// The file with the schedule.
+    /// The path of the capsule that contains the schedule.
     pub capsule: String,
 }
 
-impl Shown {
+impl Counterexample {
     /// The facts of the violation and the command that reproduces it. `program` is the name of this tool.
     #[must_use]
-    pub fn page(&self, finding: &Finding, program: &str) -> Page {
-        let mut page = Page::new();
-        page.add(Style::Bad, format!("FAIL {} at step {}", heading(self.property), self.step)).end_line();
-        for line in finding.facts.iter().flat_map(|fact| fact.text.lines()) {
-            page.plain(format!("  | {}", printable(line))).end_line();
+    pub fn render(&self, violation: &Finding, program: &str) -> StyledText {
+        let mut text = StyledText::new();
+        text.add(Style::Bad, format!("FAIL {} at step {}", heading(self.property), self.step)).end_line();
+        for line in violation.facts.iter().flat_map(|fact| fact.text.lines()) {
+            text.plain(format!("  | {}", printable(line))).end_line();
         }
         let command = format!("{program} replay {}", quoted(&self.capsule));
-        page.plain("  ").flowing(Style::Strong, Flow::Whole, command).end_line();
-        page
+        text.plain("  ").add_with_wrap(Style::Strong, Wrap::Whole, command).end_line();
+        text
     }
 }
 
 /// The result of an exploration.
 #[derive(Clone, Copy, Debug)]
 pub struct Report<'a> {
-    /// The cluster.
+    /// The plan of the explored cluster.
     pub plan: &'a Plan,
-    /// How often things may happen.
+    /// The maximum number of timeouts, heartbeats, requests, crashes and duplicates per schedule.
     pub bounds: Bounds,
-    /// What counted as a choice.
-    pub grain: Grain,
-    /// What was found.
-    pub explored: &'a Explored,
-    /// The schedules that violate something.
-    pub shown: &'a [Shown],
+    /// The granularity of the search: which events count towards the length of a schedule.
+    pub grain: Granularity,
+    /// The search results.
+    pub explored: &'a ExploreResult,
+    /// The counterexamples found.
+    pub shown: &'a [Counterexample],
     /// The values that depend on the machine and the time.
     pub env: &'a Env,
 }
 
-/// A [`Report`] that also says what the search reached, and which program it tested.
+/// A [`Report`] with the coverage of the search and the external program that it tested.
 #[derive(Clone, Copy, Debug)]
 pub struct FullReport<'a> {
     report: Report<'a>,
-    reached: Option<Reached>,
+    coverage: Option<ScheduleProgress>,
     is_vacuous: bool,
     program: Option<&'a str>,
     resumed: bool,
@@ -96,7 +99,7 @@ struct ReachedJson {
 }
 
 #[derive(Serialize)]
-struct Told {
+struct ExplorationJson {
     system: String,
     bug: Option<String>,
     program: Option<String>,
@@ -114,7 +117,7 @@ struct Told {
     steps: u64,
     length: usize,
     levels: Vec<u64>,
-    violations: Vec<ShownJson>,
+    violations: Vec<CounterexampleJson>,
     exit: u8,
     env: Env,
 }
@@ -129,20 +132,20 @@ struct BoundsJson {
 }
 
 #[derive(Serialize)]
-struct ShownJson {
+struct CounterexampleJson {
     property: &'static str,
     step: u64,
     capsule: String,
 }
 
 impl<'a> Report<'a> {
-    /// Adds the evidence of the search. `program` is the command of an external program; `resumed` says
+    /// Adds the coverage of the search. `program` is the command of an external program; `resumed` says
     /// whether part of the result comes from a checkpoint.
     #[must_use]
     pub fn full(self, outcome: &Outcome, program: Option<&'a str>, resumed: bool) -> FullReport<'a> {
         FullReport {
             report: self,
-            reached: Some(outcome.reached),
+            coverage: Some(outcome.reached),
             is_vacuous: outcome.is_vacuous,
             program,
             resumed,
@@ -153,7 +156,7 @@ impl<'a> Report<'a> {
     fn without_details(self) -> FullReport<'a> {
         FullReport {
             report: self,
-            reached: None,
+            coverage: None,
             is_vacuous: false,
             program: None,
             resumed: false,
@@ -163,8 +166,8 @@ impl<'a> Report<'a> {
 
     /// The result as text.
     #[must_use]
-    pub fn page(&self) -> Page {
-        self.without_details().page()
+    pub fn render(&self) -> StyledText {
+        self.without_details().render()
     }
 
     /// The result as one sentence or two.
@@ -185,20 +188,23 @@ impl<'a> Report<'a> {
         self.without_details().line(exit)
     }
 
-    /// The cluster and its bounds.
-    fn cluster(&self) -> String {
+    /// Describes the cluster size and the bounds: "3 nodes with at most 2 crashes".
+    fn describe_cluster(&self) -> String {
         let Bounds { timeouts, heartbeats, requests, crashes, copies } = self.bounds;
-        let all = [
+        let limits = [
             (timeouts, "election timeout"),
             (heartbeats, "heartbeat"),
             (requests, "request"),
             (crashes, "crash"),
             (copies.unwrap_or(0), "duplicate message"),
         ];
-        let some: Vec<String> =
-            all.iter().filter(|(count, _)| *count > 0).map(|(count, what)| many(*count, what)).collect();
-        let nodes = counted(self.plan.nodes, "node");
-        match some.split_last() {
+        let nonzero: Vec<String> = limits
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, noun)| pluralize_es(*count, noun))
+            .collect();
+        let nodes = pluralize(self.plan.nodes, "node");
+        match nonzero.split_last() {
             None => nodes,
             Some((last, [])) => format!("{nodes} with at most {last}"),
             Some((last, others)) => format!("{nodes} with at most {} and {last}", others.join(", ")),
@@ -211,27 +217,31 @@ impl<'a> Report<'a> {
             && plan.chaos.is_empty()
             && plan.clients.is_empty()
             && plan.expect.is_empty());
-        let own = [
+        let conditional = [
             (!explored.repeats && bounds.copies.unwrap_or(0) == 0, "duplicate messages (see --copies)"),
             (bounds.heartbeats == 0, "heartbeats (see --heartbeats)"),
             (is_scripted, "the timeline, chaos, clients and expectations of the scenario"),
         ];
-        own.into_iter().filter_map(|(applies, what)| applies.then_some(what)).chain(NOT_MODELLED).collect()
+        conditional
+            .into_iter()
+            .filter_map(|(applies, feature)| applies.then_some(feature))
+            .chain(NOT_MODELLED)
+            .collect()
     }
 
-    /// A number of choices, with what counts as one.
-    fn events(&self, choices: usize) -> String {
-        let counts_changes = self.grain == Grain::Changes && self.explored.repeats;
-        counted(choices as u64, if counts_changes { "state-changing event" } else { "event" })
+    /// Formats a schedule length in the unit that the search granularity counts.
+    fn format_event_count(&self, choices: usize) -> String {
+        let counts_changes = self.grain == Granularity::Changes && self.explored.repeats;
+        pluralize(choices as u64, if counts_changes { "state-changing event" } else { "event" })
     }
 
     /// A lower bound on the remaining work: the states that were found and not yet visited.
-    fn outlook(&self) -> String {
-        let Explored { states, levels, visited, .. } = self.explored;
+    fn remaining_work(&self) -> String {
+        let ExploreResult { states, levels, visited, .. } = self.explored;
         let visited = levels.iter().rev().skip(1).sum::<u64>() + visited;
         match states.saturating_sub(visited) {
             0 => String::new(),
-            waiting => format!("; at least {} left to visit", counted(waiting, "state")),
+            unvisited => format!("; at least {} left to visit", pluralize(unvisited, "state")),
         }
     }
 }
@@ -239,46 +249,49 @@ impl<'a> Report<'a> {
 impl<'a> FullReport<'a> {
     /// Adds the waivers of the search.
     #[must_use]
-    pub fn waiving(self, exemptions: &'a Exemptions) -> Self {
+    pub fn with_waivers(self, exemptions: &'a Exemptions) -> Self {
         Self { waivers: exemptions.waivers(), ..self }
     }
 
     /// The result as text.
     #[must_use]
-    pub fn page(&self) -> Page {
-        let (mut page, end) = (Page::new(), self.report.explored.end);
-        page.plain(self.subject()).end_line();
+    pub fn render(&self) -> StyledText {
+        let (mut text, end) = (StyledText::new(), self.report.explored.end);
+        text.plain(self.describe_subject()).end_line();
         for waiver in self.waivers {
-            page.add(Style::Notice, "note: ").plain(waiver_note(waiver)).end_line();
+            text.add(Style::Notice, "note: ").plain(waiver_note(waiver)).end_line();
         }
-        if let Some(Reached { elections, commits, acknowledged, .. }) = self.reached {
-            let (won, writes) = (counted(elections, "election"), counted(acknowledged, "write"));
-            page.plain(format!(
-                "Reached (max per schedule): {won} won, commit index {commits}, {writes} acknowledged."
+        if let Some(ScheduleProgress { elections, commits, acknowledged, .. }) = self.coverage {
+            let (elections_won, writes) =
+                (pluralize(elections, "election"), pluralize(acknowledged, "write"));
+            text.plain(format!(
+                "Reached (max per schedule): {elections_won} won, commit index {commits}, {writes} acknowledged."
             ))
             .end_line();
         }
-        if end != End::Violated {
-            page.plain("Not modelled:").end_line();
-            for what in self.report.not_modelled() {
-                page.add(Style::Dim, format!("  {what}")).end_line();
+        if end != EndReason::Violated {
+            text.plain("Not modelled:").end_line();
+            for feature in self.report.not_modelled() {
+                text.add(Style::Dim, format!("  {feature}")).end_line();
             }
         }
         let style = match end {
-            End::Complete | End::Longest if !self.is_vacuous => Style::Good,
-            End::Violated => Style::Bad,
-            End::Complete | End::Longest | End::Memory | End::Stopped => Style::Notice,
+            EndReason::Complete | EndReason::Longest if !self.is_vacuous => Style::Good,
+            EndReason::Violated => Style::Bad,
+            EndReason::Complete | EndReason::Longest | EndReason::Memory | EndReason::Stopped => {
+                Style::Notice
+            }
         };
-        page.add(style, self.verdict()).end_line();
-        page
+        text.add(style, self.describe_verdict()).end_line();
+        text
     }
 
     fn text(&self) -> String {
-        format!("{} {}", self.subject(), self.verdict())
+        format!("{} {}", self.describe_subject(), self.describe_verdict())
     }
 
-    /// The system and the bounds.
-    fn subject(&self) -> String {
+    /// Describes the explored system and the bounds.
+    fn describe_subject(&self) -> String {
         let system = &self.report.plan.system;
         let name = match self.program {
             Some(command) => format!("program `{command}`"),
@@ -290,35 +303,37 @@ impl<'a> FullReport<'a> {
         let details = bug.chain(options).collect::<Vec<_>>().join(", ");
         let details = if details.is_empty() { details } else { format!(" ({details})") };
         let resumed = if self.resumed { ", resumed from a checkpoint" } else { "" };
-        printable(&format!("Explored {name}{details}: {}{resumed}.", self.report.cluster()))
+        printable(&format!("Explored {name}{details}: {}{resumed}.", self.report.describe_cluster()))
     }
 
-    fn verdict(&self) -> String {
+    fn describe_verdict(&self) -> String {
         let Self { report, .. } = self;
-        let Explored { end, steps, .. } = *report.explored;
-        let (states, length) = (counted(report.explored.states, "state"), report.explored.length());
-        let is_leaderless = self.reached.is_some_and(|reached| reached.elections == 0);
+        let ExploreResult { end, steps, .. } = *report.explored;
+        let (states, length) = (pluralize(report.explored.states, "state"), report.explored.depth());
+        let is_leaderless = self.coverage.is_some_and(|coverage| coverage.elections == 0);
         let note = if is_leaderless { " These bounds allow no leader to be elected." } else { "" };
         match end {
             _ if self.is_vacuous => format!(
                 "Inconclusive: no leader was elected in any schedule ({states}). Check that an election \
                  timeout starts an election, or raise --timeouts and --heartbeats."
             ),
-            End::Complete => {
-                format!("Passed: every schedule is safe ({states}, {}).{note}", counted(steps, "step"))
+            EndReason::Complete => {
+                format!("Passed: every schedule is safe ({states}, {}).{note}", pluralize(steps, "step"))
             }
-            End::Longest => {
+            EndReason::Longest => {
                 format!(
                     "Passed: every schedule of at most {} is safe ({states}).{note}",
-                    report.events(length)
+                    report.format_event_count(length)
                 )
             }
-            End::Violated => format!("Counterexample found after {} ({states}).", report.events(length)),
-            End::Memory | End::Stopped => format!(
+            EndReason::Violated => {
+                format!("Counterexample found after {} ({states}).", report.format_event_count(length))
+            }
+            EndReason::Memory | EndReason::Stopped => format!(
                 "Incomplete: {} after {states}. No violation within {}{}.",
-                if end == End::Memory { "reached the --memory limit" } else { "stopped" },
-                report.events(length.saturating_sub(1)),
-                report.outlook()
+                if end == EndReason::Memory { "reached the --memory limit" } else { "stopped" },
+                report.format_event_count(length.saturating_sub(1)),
+                report.remaining_work()
             ),
         }
     }
@@ -326,32 +341,35 @@ impl<'a> FullReport<'a> {
     /// The result as one JSON document, with the exit code of the command.
     #[must_use]
     pub fn document(&self, exit: u8) -> String {
-        document(&Titled { format: FORMAT, version: VERSION, rest: self.told(exit) })
+        document(&TaggedDocument { format: FORMAT, version: VERSION, rest: self.to_json(exit) })
     }
 
     /// The result as one line of JSON.
     #[must_use]
     pub fn line(&self, exit: u8) -> String {
-        json_line(&Tagged { format: FORMAT, version: VERSION, line: "explored", rest: self.told(exit) })
+        json_line(&TaggedLine {
+            format: FORMAT,
+            version: VERSION,
+            line: "explored",
+            rest: self.to_json(exit),
+        })
     }
 
-    fn told(&self, exit: u8) -> Told {
+    fn to_json(&self, exit: u8) -> ExplorationJson {
         let Report { plan, bounds, explored, env, .. } = self.report;
         let Bounds { timeouts, heartbeats, requests, crashes, copies } = bounds;
         let outcome = match explored.end {
             _ if self.is_vacuous => "no_leader",
-            End::Complete => "complete",
-            End::Longest => "up_to_length",
-            End::Violated => "violated",
-            End::Memory => "out_of_memory",
-            End::Stopped => "stopped",
+            EndReason::Complete => "complete",
+            EndReason::Longest => "up_to_length",
+            EndReason::Violated => "violated",
+            EndReason::Memory => "out_of_memory",
+            EndReason::Stopped => "stopped",
         };
-        let shown = |Shown { property, step, capsule }: &Shown| ShownJson {
-            property: property.name(),
-            step: *step,
-            capsule: capsule.clone(),
+        let counterexample_json = |Counterexample { property, step, capsule }: &Counterexample| {
+            CounterexampleJson { property: property.name(), step: *step, capsule: capsule.clone() }
         };
-        Told {
+        ExplorationJson {
             system: plan.system.name.clone(),
             bug: plan.system.bug.clone(),
             program: self.program.map(str::to_owned),
@@ -360,30 +378,28 @@ impl<'a> FullReport<'a> {
             bounds: BoundsJson { timeouts, heartbeats, requests, crashes, copies },
             outcome,
             text: self.text(),
-            reached: self.reached.map(|Reached { elections, commits, acknowledged, .. }| ReachedJson {
-                elections,
-                commits,
-                acknowledged,
+            reached: self.coverage.map(|ScheduleProgress { elections, commits, acknowledged, .. }| {
+                ReachedJson { elections, commits, acknowledged }
             }),
             not_modelled: self.report.not_modelled(),
             resumed: self.resumed,
-            waivers: self.waivers.iter().map(WaiverJson::of).collect(),
+            waivers: self.waivers.iter().map(WaiverJson::from_waiver).collect(),
             states: explored.states,
             steps: explored.steps,
-            length: explored.length(),
+            length: explored.depth(),
             levels: explored.levels.clone(),
-            violations: self.report.shown.iter().map(shown).collect(),
+            violations: self.report.shown.iter().map(counterexample_json).collect(),
             exit,
             env: env.clone(),
         }
     }
 }
 
-/// `2 crashes`.
-fn many(count: u8, what: &str) -> String {
-    match (count, what.ends_with("sh")) {
-        (1, _) => format!("1 {what}"),
-        (_, true) => format!("{count} {what}es"),
-        (_, false) => format!("{count} {what}s"),
+/// Formats a count with its noun, such as `2 crashes`.
+fn pluralize_es(count: u8, noun: &str) -> String {
+    match (count, noun.ends_with("sh")) {
+        (1, _) => format!("1 {noun}"),
+        (_, true) => format!("{count} {noun}es"),
+        (_, false) => format!("{count} {noun}s"),
     }
 }

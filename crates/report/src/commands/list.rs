@@ -1,8 +1,8 @@
 //! Lists of available choices, such as scenarios and systems, as tables and as JSON.
 
-use crate::encoding::tagged::{Tagged, document as json, json_line};
-use crate::text::format::{padded, printable};
-use crate::text::styled::{Page, Style};
+use crate::encoding::tagged::{TaggedLine, document as json, json_line};
+use crate::text::format::{pad_to_width, printable};
+use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
@@ -11,7 +11,7 @@ use unicode_width::UnicodeWidthStr;
 pub struct Item {
     /// The name to use in files and arguments.
     pub name: String,
-    /// The name to show to people, if it differs.
+    /// The display name, if it differs from `name`.
     #[serde(skip)]
     pub shown: String,
     /// The path of its file.
@@ -28,7 +28,7 @@ pub struct Item {
 }
 
 impl Item {
-    fn shown(&self) -> &str {
+    fn display_name(&self) -> &str {
         if self.shown.is_empty() { &self.name } else { &self.shown }
     }
 }
@@ -41,22 +41,23 @@ const VERSION: u32 = 1;
 
 /// The entries as text, one on each line. Examples follow on their own lines.
 #[must_use]
-pub fn table(items: &[Item]) -> Page {
-    let width = |text: fn(&Item) -> &str| items.iter().map(|item| text(item).width()).max().unwrap_or(0);
-    let (names, remarks) = (width(Item::shown), width(|item| &item.remark));
-    let mut page = Page::new();
+pub fn table(items: &[Item]) -> StyledText {
+    let max_width =
+        |column: fn(&Item) -> &str| items.iter().map(|item| column(item).width()).max().unwrap_or(0);
+    let (name_width, remark_width) = (max_width(Item::display_name), max_width(|item| &item.remark));
+    let mut output = StyledText::new();
     for item in items {
         let Item { remark, about, example, .. } = item;
-        page.add(Style::Strong, padded(item.shown(), names));
-        if remarks > 0 {
-            page.add(Style::Dim, format!("  {}", padded(remark, remarks)));
+        output.add(Style::Strong, pad_to_width(item.display_name(), name_width));
+        if remark_width > 0 {
+            output.add(Style::Dim, format!("  {}", pad_to_width(remark, remark_width)));
         }
-        page.plain(format!("  {}", printable(about))).end_line();
+        output.plain(format!("  {}", printable(about))).end_line();
         for line in example.lines() {
-            page.add(Style::Dim, format!("{:names$}  {line}", "")).end_line();
+            output.add(Style::Dim, format!("{:name_width$}  {line}", "")).end_line();
         }
     }
-    page
+    output
 }
 
 /// The entries as one JSON document.
@@ -69,6 +70,6 @@ pub fn document(topic: &str, items: &[Item]) -> String {
 /// The entries as lines of JSON.
 #[must_use]
 pub fn json_lines(items: &[Item]) -> String {
-    let line = |item| json_line(&Tagged { format: FORMAT, version: VERSION, line: "item", rest: item });
+    let line = |item| json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "item", rest: item });
     items.iter().map(line).collect()
 }

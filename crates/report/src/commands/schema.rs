@@ -8,47 +8,47 @@ use crate::text::markdown_table::{self, Align};
 use serde_json::{Map, Value};
 
 /// The text before the chapters.
-const HEAD: &str = include_str!("../scenarios.md");
+const INTRODUCTION: &str = include_str!("../scenarios.md");
 
-/// The reference for a schema, whose definitions are under `$defs`.
+/// Renders the Markdown reference for a schema whose definitions are under `$defs`.
 #[must_use]
 pub fn reference(schema: &Value) -> String {
-    let mut used = Vec::new();
-    let root = resolve(schema, &schema["$defs"], &mut used);
-    let mut text = format!("{HEAD}\n## Scenario\n{}", chapter(&root));
+    let mut referenced = Vec::new();
+    let root = resolve(schema, &schema["$defs"], &mut referenced);
+    let mut text = format!("{INTRODUCTION}\n## Scenario\n{}", chapter(&root));
     let mut written = Vec::new();
-    used.reverse();
-    while let Some(name) = used.pop() {
+    referenced.reverse();
+    while let Some(name) = referenced.pop() {
         let Some(definition) = schema["$defs"].get(name).filter(|_| !written.contains(&name)) else {
             continue;
         };
         written.push(name);
-        let mut next = Vec::new();
-        let body = chapter(&resolve(definition, &schema["$defs"], &mut next));
+        let mut children = Vec::new();
+        let body = chapter(&resolve(definition, &schema["$defs"], &mut children));
         text += &format!("\n## {}\n{body}", title(name, definition));
-        used.extend(next.into_iter().rev());
+        referenced.extend(children.into_iter().rev());
     }
     text
 }
 
-/// Copies a schema, with references that name titles instead of keys, and adds the keys to `used`. A
+/// Copies a schema, with references that name titles instead of keys, and adds the keys to `referenced`. A
 /// definition that only allows `between` and `one_of` for another type is inlined, because it needs no chapter.
-fn resolve<'a>(value: &'a Value, definitions: &'a Value, used: &mut Vec<&'a str>) -> Value {
+fn resolve<'a>(value: &'a Value, definitions: &'a Value, referenced: &mut Vec<&'a str>) -> Value {
     if let Some(values) = value.as_array() {
-        return values.iter().map(|value| resolve(value, definitions, used)).collect();
+        return values.iter().map(|value| resolve(value, definitions, referenced)).collect();
     }
     let Some(object) = value.as_object() else { return value.clone() };
     let mut copy = Map::new();
     for (key, value) in object.iter().filter(|(key, _)| *key != "$defs") {
-        match value.as_str().and_then(definition).filter(|_| key == "$ref") {
-            Some(name) if drawn(&definitions[name]).is_some() => {
-                copy.insert("anyOf".to_owned(), resolve(&definitions[name]["anyOf"], definitions, used))
+        match value.as_str().and_then(definition_name).filter(|_| key == "$ref") {
+            Some(name) if fixed_value_schema(&definitions[name]).is_some() => {
+                copy.insert("anyOf".to_owned(), resolve(&definitions[name]["anyOf"], definitions, referenced))
             }
             Some(name) => {
-                used.push(name);
+                referenced.push(name);
                 copy.insert(key.clone(), format!("#/$defs/{}", title(name, &definitions[name])).into())
             }
-            None => copy.insert(key.clone(), resolve(value, definitions, used)),
+            None => copy.insert(key.clone(), resolve(value, definitions, referenced)),
         };
     }
     Value::Object(copy)
@@ -58,29 +58,34 @@ fn title<'a>(name: &'a str, definition: &'a Value) -> &'a str {
     definition["title"].as_str().unwrap_or(name)
 }
 
-fn definition(reference: &str) -> Option<&str> {
+fn definition_name(reference: &str) -> Option<&str> {
     reference.strip_prefix("#/$defs/")
 }
 
-/// The text of a chapter.
+/// Renders the body of a chapter: description, fields or values, and examples.
 fn chapter(schema: &Value) -> String {
     let mut text = match description(schema) {
         "" => String::new(),
-        about => format!("\n{about}\n"),
+        intro => format!("\n{intro}\n"),
     };
     let choices = choices(schema);
     if let Some(fields) = schema["properties"].as_object().filter(|fields| !fields.is_empty()) {
         text += &table(
             ["Field", "Type", "Description"],
-            fields.iter().map(|(name, field)| named(schema, name, field)),
+            fields.iter().map(|(name, field)| field_row(schema, name, field)),
         );
-        text += &choices_of_fields(choices);
-    } else if drawn(schema).is_none() && choices.iter().any(|choice| !description(choice).is_empty()) {
-        text += &table(["Value", "Description"], choices.iter().map(|choice| [what(choice), told(choice)]));
+        text += &exactly_one_note(choices);
+    } else if fixed_value_schema(schema).is_none()
+        && choices.iter().any(|choice| !description(choice).is_empty())
+    {
+        text += &table(
+            ["Value", "Description"],
+            choices.iter().map(|choice| [describe_type(choice), one_line_description(choice)]),
+        );
     } else {
-        text += &format!("\nType: {}.\n", what(schema));
+        text += &format!("\nType: {}.\n", describe_type(schema));
     }
-    let examples: Vec<String> = elements(&schema["examples"]).iter().map(code).collect();
+    let examples: Vec<String> = elements(&schema["examples"]).iter().map(inline_code).collect();
     match examples.is_empty() {
         true => text,
         false => text + &format!("\nExamples: {}.\n", examples.join(", ")),
@@ -88,87 +93,89 @@ fn chapter(schema: &Value) -> String {
 }
 
 /// The table row of a field.
-fn named(schema: &Value, name: &str, field: &Value) -> [String; 3] {
-    let required = if requires(schema).any(|required| required == name) { " (required)" } else { "" };
-    let default =
-        field.get("default").map_or_else(String::new, |default| format!(" Default: {}.", code(default)));
-    [format!("`{name}`{required}"), what(field), told(field) + &default]
+fn field_row(schema: &Value, name: &str, field: &Value) -> [String; 3] {
+    let required = if required_fields(schema).any(|required| required == name) { " (required)" } else { "" };
+    let default = field
+        .get("default")
+        .map_or_else(String::new, |default| format!(" Default: {}.", inline_code(default)));
+    [format!("`{name}`{required}"), describe_type(field), one_line_description(field) + &default]
 }
 
-/// Text about fields of which one must be present.
-fn choices_of_fields(choices: &[Value]) -> String {
-    let fields: Vec<String> = choices.iter().flat_map(requires).map(|name| format!("`{name}`")).collect();
+/// Formats the note that exactly one of several fields is required. Empty if there is no such rule.
+fn exactly_one_note(choices: &[Value]) -> String {
+    let fields: Vec<String> =
+        choices.iter().flat_map(required_fields).map(|name| format!("`{name}`")).collect();
     match fields.is_empty() {
         true => String::new(),
-        false => format!("\nExactly one of {} is required.\n", any_of(&fields)),
+        false => format!("\nExactly one of {} is required.\n", join_with_or(&fields)),
     }
 }
 
-fn table<const N: usize>(heads: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
-    let header = markdown_table::header(heads.map(|head| (head, Align::Left)));
+fn table<const N: usize>(headings: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let header = markdown_table::header(headings.map(|heading| (heading, Align::Left)));
     format!("\n{header}{}", rows.map(markdown_table::row).collect::<String>())
 }
 
 /// Describes the values that a schema allows.
-fn what(schema: &Value) -> String {
-    if let Some(name) = schema["$ref"].as_str().and_then(definition) {
+fn describe_type(schema: &Value) -> String {
+    if let Some(name) = schema["$ref"].as_str().and_then(definition_name) {
         return format!("[{name}](#{})", name.to_lowercase().replace(' ', "-"));
     }
     if let Some(constant) = schema.get("const") {
-        return code(constant);
+        return inline_code(constant);
     }
-    if let Some(plain) = drawn(schema) {
-        return format!("{} or [random](#random-values)", what(plain));
+    if let Some(fixed) = fixed_value_schema(schema) {
+        return format!("{} or [random](#random-values)", describe_type(fixed));
     }
-    let either: Vec<String> = match elements(&schema["enum"]) {
-        [] => choices(schema).iter().map(what).collect(),
-        words => words.iter().map(code).collect(),
+    let alternatives: Vec<String> = match elements(&schema["enum"]) {
+        [] => choices(schema).iter().map(describe_type).collect(),
+        values => values.iter().map(inline_code).collect(),
     };
     match schema["type"].as_str() {
-        _ if !either.is_empty() => any_of(&either),
-        Some("array") => array(schema),
-        Some("object") => object(schema),
-        Some("integer" | "number") => number(schema),
+        _ if !alternatives.is_empty() => join_with_or(&alternatives),
+        Some("array") => describe_array(schema),
+        Some("object") => describe_object(schema),
+        Some("integer" | "number") => describe_number(schema),
         Some("boolean") => "boolean".to_owned(),
         Some(_) | None => "string".to_owned(),
     }
 }
 
-fn array(schema: &Value) -> String {
-    let places: Vec<String> = elements(&schema["prefixItems"]).iter().map(what).collect();
-    match places.is_empty() {
-        true => format!("list of {}", what(&schema["items"])),
-        false => format!("\\[{}\\]", places.join(", ")),
+fn describe_array(schema: &Value) -> String {
+    let positions: Vec<String> = elements(&schema["prefixItems"]).iter().map(describe_type).collect();
+    match positions.is_empty() {
+        true => format!("list of {}", describe_type(&schema["items"])),
+        false => format!("\\[{}\\]", positions.join(", ")),
     }
 }
 
-fn object(schema: &Value) -> String {
-    let field = |(name, field): (&String, &Value)| format!("\"{name}\": {}", what(field));
+fn describe_object(schema: &Value) -> String {
+    let field = |(name, field): (&String, &Value)| format!("\"{name}\": {}", describe_type(field));
     match schema["properties"].as_object() {
         Some(fields) => format!("{{{}}}", fields.iter().map(field).collect::<Vec<_>>().join(", ")),
         None => "object".to_owned(),
     }
 }
 
-fn number(schema: &Value) -> String {
+fn describe_number(schema: &Value) -> String {
     let kind = if schema["type"] == "integer" { "integer" } else { "number" };
     match (schema.get("minimum"), schema.get("maximum")) {
-        (Some(least), Some(most)) => format!("{kind} from {least} to {most}"),
-        (Some(least), None) if least.as_u64() != Some(0) => format!("{kind} from {least}"),
-        (_, Some(most)) => format!("{kind} up to {most}"),
+        (Some(min), Some(max)) => format!("{kind} from {min} to {max}"),
+        (Some(min), None) if min.as_u64() != Some(0) => format!("{kind} from {min}"),
+        (_, Some(max)) => format!("{kind} up to {max}"),
         (_, None) => kind.to_owned(),
     }
 }
 
-/// The schema of the plain value, if the value may also be drawn at random.
-fn drawn(schema: &Value) -> Option<&Value> {
-    let [plain, between, one_of] = choices(schema) else { return None };
-    let has = |form: &Value, name| form["properties"].get(name).is_some();
-    (has(between, "between") && has(one_of, "one_of")).then_some(plain)
+/// If `schema` allows a fixed value or a random one (`between`, `one_of`), returns the schema of the
+/// fixed value.
+fn fixed_value_schema(schema: &Value) -> Option<&Value> {
+    let [fixed, between, one_of] = choices(schema) else { return None };
+    let has_property = |form: &Value, name| form["properties"].get(name).is_some();
+    (has_property(between, "between") && has_property(one_of, "one_of")).then_some(fixed)
 }
 
-/// The description in a schema, on one line.
-fn told(schema: &Value) -> String {
+fn one_line_description(schema: &Value) -> String {
     description(schema).replace('\n', " ")
 }
 
@@ -183,7 +190,7 @@ fn choices(schema: &Value) -> &[Value] {
     }
 }
 
-fn requires(schema: &Value) -> impl Iterator<Item = &str> {
+fn required_fields(schema: &Value) -> impl Iterator<Item = &str> {
     elements(&schema["required"]).iter().filter_map(Value::as_str)
 }
 
@@ -192,15 +199,15 @@ fn elements(value: &Value) -> &[Value] {
 }
 
 /// Joins items with commas and `or`.
-fn any_of(these: &[String]) -> String {
-    match these.split_last() {
+fn join_with_or(items: &[String]) -> String {
+    match items.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
         Some((only, _)) => only.clone(),
         None => String::new(),
     }
 }
 
-/// A value as it is written in a file.
-fn code(value: &Value) -> String {
+/// Formats a JSON value as Markdown inline code.
+fn inline_code(value: &Value) -> String {
     format!("`{value}`")
 }

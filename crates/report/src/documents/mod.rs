@@ -4,5 +4,5 @@ pub(crate) mod campaign;
 pub mod campaign_lines;
 pub(crate) mod histograms;
 pub mod restore;
-pub mod run;
+pub mod run_json;
 mod totals;

@@ -31,14 +31,15 @@ pub(crate) struct TotalsJson {
     pub(crate) markers: BTreeMap<String, u64>,
 }
 
-pub(super) fn tally(tally: Tally) -> SummaryJson {
-    let Tally { scenarios, held, violated, unmet, differing, skipped, unfinished } = tally;
-    SummaryJson { scenarios, held, violated, unmet, nondeterministic: differing, skipped, unfinished }
+pub(super) fn summary_json(summary_json: Tally) -> SummaryJson {
+    let Tally { scenarios, held: passed, violated, unmet, differing: nondeterministic, skipped, unfinished } =
+        summary_json;
+    SummaryJson { scenarios, held: passed, violated, unmet, nondeterministic, skipped, unfinished }
 }
 
-pub(super) fn totals(totals: &Totals) -> TotalsJson {
+pub(super) fn totals_json(totals_json: &Totals) -> TotalsJson {
     let Totals { runs, steps, events, time, faults, families, commits, markers, stalled, impossible } =
-        *totals;
+        *totals_json;
     TotalsJson {
         runs,
         steps,

@@ -1,25 +1,25 @@
-//! Numbers that JSON holds as strings, because many readers of JSON round large numbers.
+//! Numbers that are serialized as strings, because many JSON parsers round large integers.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt::{self, Display};
 use std::str::FromStr;
 
-/// A seed or a sum, in decimal.
+/// An integer, such as a seed or a sum, that is serialized as a decimal string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Exact<T = u64>(pub(crate) T);
+pub(crate) struct DecimalString<T = u64>(pub(crate) T);
 
 /// The digest of a run, in hexadecimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Digest(pub(crate) u64);
 
-impl<T: Display> Serialize for Exact<T> {
+impl<T: Display> Serialize for DecimalString<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(&self.0)
     }
 }
 
-impl<'de, T: FromStr> Deserialize<'de> for Exact<T> {
+impl<'de, T: FromStr> Deserialize<'de> for DecimalString<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         text.parse().map(Self).map_err(|_| D::Error::custom(format!("`{text}` is not a number")))
@@ -52,22 +52,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_largest_numbers_are_read_back_as_written() {
-        let text = serde_json::to_string(&(Exact(u128::MAX), Digest(u64::MAX), Digest(7))).unwrap();
+    fn max_values_round_trip_as_strings() {
+        let text = serde_json::to_string(&(DecimalString(u128::MAX), Digest(u64::MAX), Digest(7))).unwrap();
         let expected =
             r#"["340282366920938463463374607431768211455","0xffffffffffffffff","0x0000000000000007"]"#;
         assert_eq!(text, expected);
-        let (sum, large, small): (Exact<u128>, Digest, Digest) = serde_json::from_str(&text).unwrap();
+        let (sum, large, small): (DecimalString<u128>, Digest, Digest) = serde_json::from_str(&text).unwrap();
         assert_eq!((sum.0, large.0, small.0), (u128::MAX, u64::MAX, 7));
     }
 
     #[test]
-    fn other_texts_are_refused_by_name() {
-        let seed = serde_json::from_str::<Exact>(r#""18446744073709551616""#).unwrap_err().to_string();
-        assert!(seed.starts_with("`18446744073709551616` is not a number"), "{seed}");
+    fn invalid_number_or_digest_is_quoted_in_error() {
+        let error =
+            serde_json::from_str::<DecimalString>(r#""18446744073709551616""#).unwrap_err().to_string();
+        assert!(error.starts_with("`18446744073709551616` is not a number"), "{error}");
         for text in ["7", "0x", "0xseven"] {
-            let digest = serde_json::from_str::<Digest>(&format!("\"{text}\"")).unwrap_err().to_string();
-            assert!(digest.starts_with(&format!("`{text}` is not a digest")), "{digest}");
+            let error = serde_json::from_str::<Digest>(&format!("\"{text}\"")).unwrap_err().to_string();
+            assert!(error.starts_with(&format!("`{text}` is not a digest")), "{error}");
         }
     }
 }

@@ -7,12 +7,12 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The top-level fields that the checksum does not cover.
-const EXCLUDED: [&str; 2] = ["checksum", "env"];
+const EXCLUDED_FIELDS: [&str; 2] = ["checksum", "env"];
 
 /// The checksum of a document.
 pub(crate) fn checksum(document: &Value) -> String {
     let mut hasher = Hasher::new();
-    feed(&mut hasher, document, &EXCLUDED);
+    hash_value(&mut hasher, document, &EXCLUDED_FIELDS);
     format!("{:08x}", hasher.finalize())
 }
 
@@ -24,18 +24,18 @@ pub(crate) fn is_intact(document: &Value) -> bool {
     }
 }
 
-fn feed(hasher: &mut Hasher, value: &Value, excluded: &[&str]) {
+fn hash_value(hasher: &mut Hasher, value: &Value, excluded: &[&str]) {
     match value {
         Value::Object(fields) => {
-            // A feature of serde_json changes the order of its maps.
+            // Sort the keys, because map order depends on which features of serde_json are enabled.
             let sorted: BTreeMap<_, _> =
                 fields.iter().filter(|(name, _)| !excluded.contains(&name.as_str())).collect();
             for (name, value) in sorted {
                 hasher.update(name.as_bytes());
-                feed(hasher, value, &[]);
+                hash_value(hasher, value, &[]);
             }
         }
-        Value::Array(values) => values.iter().for_each(|value| feed(hasher, value, &[])),
+        Value::Array(values) => values.iter().for_each(|value| hash_value(hasher, value, &[])),
         Value::String(text) => hasher.update(text.as_bytes()),
         Value::Number(number) => hasher.update(&number.as_u64().unwrap_or(u64::MAX).to_le_bytes()),
         Value::Bool(flag) => hasher.update(&[u8::from(*flag)]),

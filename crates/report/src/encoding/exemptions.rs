@@ -1,6 +1,6 @@
-//! Waivers, known failures and the counts of causes as JSON, written and read.
+//! The JSON form of waivers, known failures and failure counts by cause.
 
-use crate::encoding::big_numbers::Exact;
+use crate::encoding::big_numbers::DecimalString;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -15,7 +15,7 @@ pub(crate) struct WaiverJson {
 }
 
 impl WaiverJson {
-    pub(crate) fn of(Waiver { property, source, reason, .. }: &Waiver) -> Self {
+    pub(crate) fn from_waiver(Waiver { property, source, reason, .. }: &Waiver) -> Self {
         Self {
             property: property.name().to_owned(),
             source: source.name().to_owned(),
@@ -41,7 +41,9 @@ struct FrequencyJson {
 }
 
 impl KnownFailureJson {
-    pub(crate) fn of(KnownFailure { cause, source, reason, recorded, .. }: &KnownFailure) -> Self {
+    pub(crate) fn from_known_failure(
+        KnownFailure { cause, source, reason, recorded, .. }: &KnownFailure,
+    ) -> Self {
         Self {
             property: cause.property().name().to_owned(),
             cause: cause.text().to_owned(),
@@ -61,23 +63,30 @@ pub(crate) struct ExemptionsJson {
 }
 
 impl ExemptionsJson {
-    pub(crate) fn of(exemptions: &Exemptions) -> Option<Self> {
+    pub(crate) fn from_exemptions(exemptions: &Exemptions) -> Option<Self> {
         (*exemptions != Exemptions::default()).then(|| Self {
-            waivers: exemptions.waivers().iter().map(WaiverJson::of).collect(),
-            known_failures: exemptions.known_failures().iter().map(KnownFailureJson::of).collect(),
+            waivers: exemptions.waivers().iter().map(WaiverJson::from_waiver).collect(),
+            known_failures: exemptions
+                .known_failures()
+                .iter()
+                .map(KnownFailureJson::from_known_failure)
+                .collect(),
             no_known_failures: exemptions.is_strict(),
         })
     }
 
-    pub(crate) fn restored(self) -> Result<Exemptions, String> {
-        let source =
-            |name: &str| Source::from_name(name).ok_or_else(|| invalid(format!("unknown source `{name}`")));
-        let waiver =
-            |one: &WaiverJson| Waiver::new(&one.property, &one.reason, source(&one.source)?).map_err(invalid);
-        let known = |one: &KnownFailureJson| {
-            let mut known = KnownFailure::new(&one.property, &one.cause, &one.reason, source(&one.source)?)
-                .map_err(invalid)?;
-            known.recorded = one.recorded.map(|recorded| Frequency::new(recorded.runs, recorded.budget));
+    pub(crate) fn restore(self) -> Result<Exemptions, String> {
+        let source = |name: &str| {
+            Source::from_name(name).ok_or_else(|| invalid_report(format!("unknown source `{name}`")))
+        };
+        let waiver = |json: &WaiverJson| {
+            Waiver::new(&json.property, &json.reason, source(&json.source)?).map_err(invalid_report)
+        };
+        let known = |json: &KnownFailureJson| {
+            let mut known =
+                KnownFailure::new(&json.property, &json.cause, &json.reason, source(&json.source)?)
+                    .map_err(invalid_report)?;
+            known.recorded = json.recorded.map(|recorded| Frequency::new(recorded.runs, recorded.budget));
             Ok::<_, String>(known)
         };
         let exemptions = Exemptions::new(
@@ -100,33 +109,35 @@ struct CauseJson {
     property: String,
     cause: String,
     runs: u64,
-    seed: Option<Exact>,
+    seed: Option<DecimalString>,
     scenario: Option<String>,
 }
 
 impl CausesJson {
-    pub(crate) fn of(counts: &CauseCounts) -> Option<Self> {
-        let one = |(cause, count): (&Cause, &Occurrences)| {
+    pub(crate) fn from_counts(counts: &CauseCounts) -> Option<Self> {
+        let to_json = |(cause, count): (&Cause, &Occurrences)| {
             let (seed, scenario) = count.example.clone().unzip();
             let (property, cause) = (cause.property().name().to_owned(), cause.text().to_owned());
-            CauseJson { property, cause, runs: count.runs, seed: seed.map(Exact), scenario }
+            CauseJson { property, cause, runs: count.runs, seed: seed.map(DecimalString), scenario }
         };
         (!counts.known.is_empty() || !counts.new.is_empty()).then(|| Self {
-            known: counts.known.iter().map(one).collect(),
-            new: counts.new.iter().map(one).collect(),
+            known: counts.known.iter().map(to_json).collect(),
+            new: counts.new.iter().map(to_json).collect(),
             known_runs: counts.known_runs,
         })
     }
 
-    pub(crate) fn restored(self) -> Result<CauseCounts, String> {
-        let one = |json: CauseJson| {
+    pub(crate) fn restore(self) -> Result<CauseCounts, String> {
+        let restore_cause = |json: CauseJson| {
             let count = Occurrences::new(json.runs, json.seed.map(|seed| seed.0).zip(json.scenario));
-            Ok((Cause::parse(&json.property, &json.cause).map_err(invalid)?, count))
+            Ok((Cause::parse(&json.property, &json.cause).map_err(invalid_report)?, count))
         };
-        let all =
-            |list: Vec<CauseJson>| list.into_iter().map(one).collect::<Result<BTreeMap<_, _>, String>>();
+        let restore_all = |list: Vec<CauseJson>| {
+            list.into_iter().map(restore_cause).collect::<Result<BTreeMap<_, _>, String>>()
+        };
         let mut counts = CauseCounts::default();
-        (counts.known, counts.new, counts.known_runs) = (all(self.known)?, all(self.new)?, self.known_runs);
+        (counts.known, counts.new, counts.known_runs) =
+            (restore_all(self.known)?, restore_all(self.new)?, self.known_runs);
         Ok(counts)
     }
 }
@@ -136,21 +147,21 @@ impl CausesJson {
 pub(crate) struct OmittedProbeJson {
     reason: String,
     runs: u64,
-    seed: Option<Exact>,
+    seed: Option<DecimalString>,
     scenario: Option<String>,
 }
 
 impl OmittedProbeJson {
-    pub(crate) fn of((reason, count): (&String, &Occurrences)) -> Self {
+    pub(crate) fn from_entry((reason, count): (&String, &Occurrences)) -> Self {
         let (seed, scenario) = count.example.clone().unzip();
-        Self { reason: reason.clone(), runs: count.runs, seed: seed.map(Exact), scenario }
+        Self { reason: reason.clone(), runs: count.runs, seed: seed.map(DecimalString), scenario }
     }
 
-    pub(crate) fn restored(self) -> (String, Occurrences) {
+    pub(crate) fn restore(self) -> (String, Occurrences) {
         (self.reason, Occurrences::new(self.runs, self.seed.map(|seed| seed.0).zip(self.scenario)))
     }
 }
 
-fn invalid(why: impl Display) -> String {
-    format!("invalid report: {why}")
+fn invalid_report(reason: impl Display) -> String {
+    format!("invalid report: {reason}")
 }

@@ -1,29 +1,29 @@
-//! Writes values as JSON text: a whole document, or a line that names its own type.
+//! Serializes values as a JSON document or as a JSON line, tagged with format and version.
 
 use serde::Serialize;
 
 /// A line of JSON that starts with its format and type.
 #[derive(Serialize)]
-pub(crate) struct Tagged<T> {
+pub(crate) struct TaggedLine<T> {
     /// The name of the format.
     pub(crate) format: &'static str,
     /// The version of the format.
     pub(crate) version: u32,
     /// The type of this line.
     pub(crate) line: &'static str,
-    /// The other fields, from an object.
+    /// The payload, whose fields are flattened into the line.
     #[serde(flatten)]
     pub(crate) rest: T,
 }
 
 /// A document that starts with its format.
 #[derive(Serialize)]
-pub(crate) struct Titled<T> {
+pub(crate) struct TaggedDocument<T> {
     /// The name of the format.
     pub(crate) format: &'static str,
     /// The version of the format.
     pub(crate) version: u32,
-    /// The other fields, from an object.
+    /// The payload, whose fields are flattened into the document.
     #[serde(flatten)]
     pub(crate) rest: T,
 }

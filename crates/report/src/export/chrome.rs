@@ -3,9 +3,9 @@
 //! | in the viewer | in the run |
 //! |---|---|
 //! | process | node |
-//! | slice in thread `role` | a period in one role and one term |
-//! | slice in thread `steps` | a step, from its event to its last effect |
-//! | flow | a message that arrived, from the step that sent it to the step that it began |
+//! | slice in thread `role_label` | a period in one role and one term |
+//! | slice in thread `add_step_events` | a step, from its event to its last effect |
+//! | flow | a delivered message, from the step that sent it to the step that handled it |
 //! | counter | the commit index |
 //!
 //! Times are virtual, in microseconds.
@@ -17,46 +17,49 @@
 //! the same order everywhere, each process and thread has a sort index, and no thread shares its number with a process
 //! or another thread.
 
-use crate::html::Shown;
-use crate::timeline::describe::words;
-use crate::timeline::messages::{Fate, flights};
-use crate::timeline::text::text_at;
+use crate::html::RunView;
+use crate::timeline::describe::describe_event;
+use crate::timeline::messages::{Delivery, message_trips};
+use crate::timeline::trace::describe_at;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use whitewater_campaign::film::Film;
-use whitewater_campaign::film::reel::Frame;
-use whitewater_campaign::film::tape::{arrived, begins_step, left};
+use whitewater_campaign::recording::Recording;
+use whitewater_campaign::recording::indexed_trace::{begins_step, received_kind, sent_kind};
+use whitewater_campaign::recording::node_history::NodeState;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
-/// The number of the thread for roles in each process.
-const ROLES: u32 = 1;
-/// The number of the thread for steps in each process.
-const STEPS: u32 = 2;
-/// The distance between the thread numbers of two processes. It is greater than the number of nodes, because processes
-/// are numbered like nodes.
-const THREADS: u32 = 1000;
+#[doc(hidden)]
+pub use crate::compat::export_chrome::*;
 
-/// The whole document, in pieces.
-pub fn pieces(run: &Shown<'_>) -> impl Iterator<Item = String> {
-    let about = json!({ "scenario": run.subject.name, "seed": run.verdict.seed.to_string(), "system": run.verdict.system });
-    let head = format!("{{\"displayTimeUnit\":\"ms\",\"otherData\":{about},\"traceEvents\":[\n");
+/// The thread ID offset of a node's role track.
+const ROLE_THREAD: u32 = 1;
+/// The thread ID offset of a node's step track.
+const STEP_THREAD: u32 = 2;
+/// The distance between the thread IDs of two processes. It exceeds the number of nodes, so that no
+/// thread ID equals a process ID.
+const TID_STRIDE: u32 = 1000;
+
+/// Returns the trace document in chunks, to be written in order.
+pub fn chunks(run: &RunView<'_>) -> impl Iterator<Item = String> {
+    let metadata = json!({ "scenario": run.subject.name, "seed": run.verdict.seed.to_string(), "system": run.verdict.system });
+    let header = format!("{{\"displayTimeUnit\":\"ms\",\"otherData\":{metadata},\"traceEvents\":[\n");
     let events = events(run);
     let last = events.len().saturating_sub(1);
-    let line = move |(place, event): (usize, String)| event + if place < last { ",\n" } else { "\n" };
-    [head].into_iter().chain(events.into_iter().enumerate().map(line)).chain(["]}\n".to_owned()])
+    let line = move |(index, event): (usize, String)| event + if index < last { ",\n" } else { "\n" };
+    [header].into_iter().chain(events.into_iter().enumerate().map(line)).chain(["]}\n".to_owned()])
 }
 
-fn events(run: &Shown<'_>) -> Vec<String> {
-    let film = run.film;
-    let nodes: Vec<NodeId> = (0..film.nodes()).map(NodeId).collect();
-    let mut events: Vec<String> = nodes.iter().flat_map(|node| names(*node)).collect();
-    nodes.iter().for_each(|node| roles(film, *node, &mut events));
-    let spans = spans(film.tape().records());
-    steps(film, &spans, &mut events);
-    messages(film, &spans, &mut events);
-    instants(run, &mut events);
+fn events(run: &RunView<'_>) -> Vec<String> {
+    let recording = run.film;
+    let nodes: Vec<NodeId> = (0..recording.nodes()).map(NodeId).collect();
+    let mut events: Vec<String> = nodes.iter().flat_map(|node| metadata_events(*node)).collect();
+    nodes.iter().for_each(|node| add_role_events(recording, *node, &mut events));
+    let spans = spans(recording.trace().records());
+    add_step_events(recording, &spans, &mut events);
+    add_message_flows(recording, &spans, &mut events);
+    add_instant_events(run, &mut events);
     events
 }
 
@@ -70,56 +73,57 @@ fn micros(time: Nanos) -> String {
     }
 }
 
-/// An event of a node and a thread at a time. `rest` has its other fields.
-fn event(phase: char, node: NodeId, thread: u32, time: Nanos, name: &str, rest: &str) -> String {
+/// Formats one trace event. `extra` holds its remaining JSON fields.
+fn event(phase: char, node: NodeId, thread: u32, time: Nanos, name: &str, extra: &str) -> String {
     let (name, ts) = (Value::from(name), micros(time));
     let pid = u32::from(node.0) + 1;
-    let tid = pid * THREADS + thread;
-    format!(r#"{{"ph":"{phase}","pid":{pid},"tid":{tid},"ts":{ts},"name":{name}{rest}}}"#)
+    let tid = pid * TID_STRIDE + thread;
+    format!(r#"{{"ph":"{phase}","pid":{pid},"tid":{tid},"ts":{ts},"name":{name}{extra}}}"#)
 }
 
-/// The names of a node and its threads, and their order.
-fn names(node: NodeId) -> Vec<String> {
+/// Returns the metadata events that set the names and sort order of a node and its threads.
+fn metadata_events(node: NodeId) -> Vec<String> {
     let mut events = Vec::new();
-    for (what, thread, name, place) in [
-        ("process", ROLES, node.to_string(), u32::from(node.0) + 1),
-        ("thread", ROLES, "role".to_owned(), ROLES),
-        ("thread", STEPS, "steps".to_owned(), STEPS),
+    for (target, thread, name, sort_index) in [
+        ("process", ROLE_THREAD, node.to_string(), u32::from(node.0) + 1),
+        ("thread", ROLE_THREAD, "role".to_owned(), ROLE_THREAD),
+        ("thread", STEP_THREAD, "steps".to_owned(), STEP_THREAD),
     ] {
-        let args = [("name", json!({ "name": name })), ("sort_index", json!({ "sort_index": place }))];
-        events.extend(args.map(|(about, args)| {
-            event('M', node, thread, 0, &format!("{what}_{about}"), &format!(r#","args":{args}"#))
+        let args = [("name", json!({ "name": name })), ("sort_index", json!({ "sort_index": sort_index }))];
+        events.extend(args.map(|(key, args)| {
+            event('M', node, thread, 0, &format!("{target}_{key}"), &format!(r#","args":{args}"#))
         }));
     }
     events
 }
 
-/// The periods of a node in each role and term, and its commit index.
-fn roles(film: &Film, node: NodeId, events: &mut Vec<String>) {
-    let frames = &film.reel(node).frames;
-    let time = |moment: usize| film.moments()[moment].time;
-    let end = film.moments().last().map_or(0, |last| last.time);
-    let part = |frame: &Frame| (frame.up, frame.role, frame.term);
-    let mut from = 0;
+/// Adds a slice for each period in one role and term, and a counter for the commit index.
+fn add_role_events(recording: &Recording, node: NodeId, events: &mut Vec<String>) {
+    let frames = &recording.history(node).frames;
+    let time = |moment: usize| recording.moments()[moment].time;
+    let end = recording.moments().last().map_or(0, |last| last.time);
+    let role_key = |frame: &NodeState| (frame.up, frame.role, frame.term);
+    let mut first_row = 0;
     for row in 0..frames.len() {
         let (moment, frame) = &frames[row];
         if row == 0 || frames[row - 1].1.commit_index != frame.commit_index {
             let args = format!(r#","args":{{"index":{}}}"#, frame.commit_index);
-            events.push(event('C', node, ROLES, time(*moment), "commit", &args));
+            events.push(event('C', node, ROLE_THREAD, time(*moment), "commit", &args));
         }
-        let until = frames.get(row + 1);
-        if until.is_none_or(|(_, next)| part(next) != part(frame)) {
-            let (began, over) = (time(frames[from].0), until.map_or(end, |(moment, _)| time(*moment)));
-            let rest = format!(r#","dur":{},"args":{{"term":{}}}"#, micros(over - began), frame.term);
-            if over > began || until.is_none() {
-                events.push(event('X', node, ROLES, began, &role(frame), &rest));
+        let next_frame = frames.get(row + 1);
+        if next_frame.is_none_or(|(_, next)| role_key(next) != role_key(frame)) {
+            let (start, stop) =
+                (time(frames[first_row].0), next_frame.map_or(end, |(moment, _)| time(*moment)));
+            let extra = format!(r#","dur":{},"args":{{"term":{}}}"#, micros(stop - start), frame.term);
+            if stop > start || next_frame.is_none() {
+                events.push(event('X', node, ROLE_THREAD, start, &role_label(frame), &extra));
             }
-            from = row + 1;
+            first_row = row + 1;
         }
     }
 }
 
-fn role(frame: &Frame) -> String {
+fn role_label(frame: &NodeState) -> String {
     match (frame.up, frame.role) {
         (false, _) => "down".to_owned(),
         (true, Role::Follower) => format!("follower, term {}", frame.term),
@@ -128,89 +132,103 @@ fn role(frame: &Frame) -> String {
     }
 }
 
-/// A step: the position of its event in the trace, its begin and its end.
-struct Span {
-    begin: usize,
-    from: Nanos,
-    to: Nanos,
+/// A step: the trace index of the event that triggered it, and its start and end time.
+struct StepSpan {
+    record_index: usize,
+    start: Nanos,
+    end: Nanos,
 }
 
 /// The steps of all nodes, by number. Steps of one node never overlap.
-fn spans(records: &[Record]) -> BTreeMap<u32, Span> {
-    let mut spans: BTreeMap<u32, Span> = BTreeMap::new();
+fn spans(records: &[Record]) -> BTreeMap<u32, StepSpan> {
+    let mut spans: BTreeMap<u32, StepSpan> = BTreeMap::new();
     let mut latest: BTreeMap<NodeId, u32> = BTreeMap::new();
-    for (place, record) in records.iter().enumerate() {
-        let Record { step, node, time, what, .. } = *record;
-        if begins_step(what) && !spans.contains_key(&step) {
-            let before =
-                latest.insert(node, step).and_then(|step| spans.get(&step)).map_or(0, |span| span.to);
-            let from = time.max(before);
-            spans.insert(step, Span { begin: place, from, to: from + 1 });
-        } else if is_effect(what)
+    for (index, record) in records.iter().enumerate() {
+        let Record { step, node, time, what: kind, .. } = *record;
+        if begins_step(kind) && !spans.contains_key(&step) {
+            let previous_end =
+                latest.insert(node, step).and_then(|step| spans.get(&step)).map_or(0, |span| span.end);
+            let start = time.max(previous_end);
+            spans.insert(step, StepSpan { record_index: index, start, end: start + 1 });
+        } else if is_effect(kind)
             && latest.get(&node) == Some(&step)
             && let Some(span) = spans.get_mut(&step)
         {
-            span.to = span.to.max(time + 1);
+            span.end = span.end.max(time + 1);
         }
     }
     spans
 }
 
 /// Returns true for an effect of a step. Faults that hit the node from outside are not effects.
-fn is_effect(what: What) -> bool {
-    let plain = matches!(
-        what,
-        What::Wrote
-            | What::WroteSnapshot
-            | What::Syncing
-            | What::Synced
-            | What::Applied
-            | What::Restored
-            | What::Replied
-            | What::Refused
+fn is_effect(kind: RecordKind) -> bool {
+    let is_io = matches!(
+        kind,
+        RecordKind::Wrote
+            | RecordKind::WroteSnapshot
+            | RecordKind::Syncing
+            | RecordKind::Synced
+            | RecordKind::Applied
+            | RecordKind::Restored
+            | RecordKind::Replied
+            | RecordKind::Refused
     );
-    plain || left(what).is_some() || matches!(what, What::Became(_) | What::Committed | What::Truncated)
+    is_io
+        || sent_kind(kind).is_some()
+        || matches!(kind, RecordKind::Became(_) | RecordKind::Committed | RecordKind::Truncated)
 }
 
-fn steps(film: &Film, spans: &BTreeMap<u32, Span>, events: &mut Vec<String>) {
-    for (step, Span { begin, from, to }) in spans {
-        let record = &film.tape().records()[*begin];
+fn add_step_events(recording: &Recording, spans: &BTreeMap<u32, StepSpan>, events: &mut Vec<String>) {
+    for (step, StepSpan { record_index, start, end }) in spans {
+        let record = &recording.trace().records()[*record_index];
         let args = json!({ "step": step, "cause": record.cause, "term": record.term });
-        let rest = format!(r#","dur":{},"args":{args}"#, micros(to - from));
-        events.push(event('X', record.node, STEPS, *from, &words(record), &rest));
+        let extra = format!(r#","dur":{},"args":{args}"#, micros(end - start));
+        events.push(event('X', record.node, STEP_THREAD, *start, &describe_event(record), &extra));
     }
 }
 
-/// Each message that arrived, as a flow between two steps.
-fn messages(film: &Film, spans: &BTreeMap<u32, Span>, events: &mut Vec<String>) {
-    let records = film.tape().records();
-    let arrivals = flights(film.tape()).into_iter().filter(|flight| flight.fate == Fate::Arrived);
+/// Adds a flow from the sending step to the receiving step for each delivered message.
+fn add_message_flows(recording: &Recording, spans: &BTreeMap<u32, StepSpan>, events: &mut Vec<String>) {
+    let records = recording.trace().records();
+    let arrivals =
+        message_trips(recording.trace()).into_iter().filter(|flight| flight.fate == Delivery::Arrived);
     for (id, flight) in arrivals.enumerate() {
         let (sent, end) = (&records[flight.sent], &records[flight.end]);
         let (Some(source), Some(target)) = (spans.get(&sent.step), spans.get(&end.step)) else { continue };
-        let name = arrived(end.what).map_or("message", |kind| kind.name());
-        let leaves = sent.time.clamp(source.from, source.to - 1);
-        let rest = format!(r#","cat":"message","id":{id}"#);
-        events.push(event('s', sent.node, STEPS, leaves, name, &rest));
-        events.push(event('f', end.node, STEPS, target.from, name, &format!(r#"{rest},"bp":"e""#)));
+        let name = received_kind(end.what).map_or("message", |kind| kind.name());
+        let send_time = sent.time.clamp(source.start, source.end - 1);
+        let extra = format!(r#","cat":"message","id":{id}"#);
+        events.push(event('s', sent.node, STEP_THREAD, send_time, name, &extra));
+        events.push(event('f', end.node, STEP_THREAD, target.start, name, &format!(r#"{extra},"bp":"e""#)));
     }
 }
 
-/// Faults and acts: on a node (`p`, for process) or on the whole cluster (`g`, for global).
-fn instants(run: &Shown<'_>, events: &mut Vec<String>) {
-    let records = run.film.tape().records();
+/// Adds an instant event for each fault and action, on a node or on the whole cluster.
+fn add_instant_events(run: &RunView<'_>, events: &mut Vec<String>) {
+    let records = run.film.trace().records();
     let timeline = run.subject.timeline(run.verdict.seed);
-    for (place, record) in records.iter().enumerate() {
-        let Some(scope) = scope(record.what) else { continue };
-        let words = text_at(records, place, &timeline);
-        events.push(event('i', record.node, ROLES, record.time, &words, &format!(r#","s":"{scope}""#)));
+    for (index, record) in records.iter().enumerate() {
+        let Some(scope) = instant_scope(record.what) else { continue };
+        let text = describe_at(records, index, &timeline);
+        events.push(event('i', record.node, ROLE_THREAD, record.time, &text, &format!(r#","s":"{scope}""#)));
     }
 }
 
-/// The scope of a fault or an act: `p` or `g`. `None` for records that belong to a step or a message.
-fn scope(what: What) -> Option<char> {
-    let node = matches!(what, What::Crashed | What::Paused | What::Resumed | What::Torn | What::Halted);
-    let node = node || matches!(what, What::DidNotStart | What::Disk(_));
-    let cluster = matches!(what, What::Act | What::Partitioned(_) | What::Healed | What::Settling);
-    if node { Some('p') } else { cluster.then_some('g') }
+/// Returns the scope of a fault or action: `p` (process) for a node, `g` (global) for the cluster.
+/// `None` for records that belong to a step or a message.
+fn instant_scope(kind: RecordKind) -> Option<char> {
+    let on_node = matches!(
+        kind,
+        RecordKind::Crashed
+            | RecordKind::Paused
+            | RecordKind::Resumed
+            | RecordKind::Torn
+            | RecordKind::Halted
+    );
+    let on_node = on_node || matches!(kind, RecordKind::DidNotStart | RecordKind::Disk(_));
+    let on_cluster = matches!(
+        kind,
+        RecordKind::Act | RecordKind::Partitioned(_) | RecordKind::Healed | RecordKind::Settling
+    );
+    if on_node { Some('p') } else { on_cluster.then_some('g') }
 }

@@ -2,67 +2,71 @@
 //! diagram in a fenced block marked `mermaid`.
 
 use crate::export::outline::Outline;
-use crate::html::Shown;
-use crate::timeline::messages::{Fate, Flight};
+use crate::html::RunView;
+use crate::timeline::messages::{Delivery, MessageTrip};
 use crate::timeline::slice::overwritten;
-use crate::timeline::text::message_at;
-use whitewater_campaign::film::tape::left;
+use crate::timeline::trace::describe_message;
+use whitewater_campaign::recording::indexed_trace::sent_kind;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
 
 /// Breaks long notes into lines. Without it, each note is one line and some diagrams are thousands of pixels wide.
-const WRAP: &str = "%%{init: {\"sequence\": {\"wrap\": true}}}%%\n";
+const WRAP_DIRECTIVE: &str = "%%{init: {\"sequence\": {\"wrap\": true}}}%%\n";
 
 /// The diagram. For a run without an explanation, it is an overview of the first key events.
 #[must_use]
-pub fn diagram(run: &Shown<'_>) -> String {
-    let mut text = format!("{WRAP}sequenceDiagram\n");
+pub fn diagram(run: &RunView<'_>) -> String {
+    let mut text = format!("{WRAP_DIRECTIVE}sequenceDiagram\n");
     (0..run.film.nodes()).map(NodeId).for_each(|node| text += &format!("    participant {node}\n"));
     rows(run).into_iter().for_each(|(_, row)| text += &format!("    {row}\n"));
-    text + &format!("    %% {}\n", plain(&run.subject.tested().to_string()))
+    text + &format!("    %% {}\n", escape(&run.subject.tested_system().to_string()))
 }
 
-/// The messages and the lines of the explanation, each with the position in the trace that decides its place.
-fn rows(run: &Shown<'_>) -> Vec<((usize, bool), String)> {
-    let film = run.film;
-    let outline = Outline::of(run);
-    let message = |flight: &Flight| {
-        let place = if flight.fate == Fate::Arrived { flight.end } else { flight.sent };
-        ((place, false), arrow(run, flight))
+/// Returns the rows for messages and notes, sorted by trace index. At the same index, a message
+/// precedes a note.
+fn rows(run: &RunView<'_>) -> Vec<((usize, bool), String)> {
+    let recording = run.film;
+    let outline = Outline::from_run(run);
+    let message = |flight: &MessageTrip| {
+        let index = if flight.fate == Delivery::Arrived { flight.end } else { flight.sent };
+        ((index, false), arrow(run, flight))
     };
     let mut rows: Vec<_> = outline.messages.iter().map(message).collect();
-    let cluster = format!("{},{}", NodeId(0), NodeId(film.nodes().saturating_sub(1)));
+    let cluster = format!("{},{}", NodeId(0), NodeId(recording.nodes().saturating_sub(1)));
     for (number, note) in (1..).zip(&outline.notes) {
-        let over = note.node.map_or_else(|| cluster.clone(), |node| node.to_string());
-        rows.push(((note.place, true), format!("Note over {over}: {number}. {}", plain(&note.text))));
+        let participants = note.node.map_or_else(|| cluster.clone(), |node| node.to_string());
+        rows.push((
+            (note.index, true),
+            format!("Note over {participants}: {number}. {}", escape(&note.text)),
+        ));
     }
     if let Some(caption) = &outline.caption {
-        rows.push(((usize::MAX, true), format!("Note over {cluster}: {}", plain(caption))));
+        rows.push(((usize::MAX, true), format!("Note over {cluster}: {}", escape(caption))));
     }
-    for (place, text) in overwritten(film, run.verdict) {
-        let node = film.tape().records()[place].node;
-        rows.push(((place, true), format!("Note over {node}: {}", plain(&text))));
+    for (index, text) in overwritten(recording, run.verdict) {
+        let node = recording.trace().records()[index].node;
+        rows.push(((index, true), format!("Note over {node}: {}", escape(&text))));
     }
-    rows.sort_by_key(|(place, _)| *place);
+    rows.sort_by_key(|(index, _)| *index);
     rows
 }
 
 /// A message: a solid line for a request, a dashed one for a reply, with a cross at the end if it did not arrive.
-fn arrow(run: &Shown<'_>, flight: &Flight) -> String {
-    let record = &run.film.tape().records()[flight.sent];
-    let kind = left(record.what).map_or(Kind::Other, |(kind, _)| kind);
-    let answer = matches!(kind, Kind::RequestVoteReply | Kind::AppendEntriesReply);
-    let arrow = match (answer, flight.fate == Fate::Arrived) {
+fn arrow(run: &RunView<'_>, flight: &MessageTrip) -> String {
+    let record = &run.film.trace().records()[flight.sent];
+    let kind = sent_kind(record.what).map_or(Kind::Other, |(kind, _)| kind);
+    let is_reply = matches!(kind, Kind::RequestVoteReply | Kind::AppendEntriesReply);
+    let arrow = match (is_reply, flight.fate == Delivery::Arrived) {
         (false, true) => "->>",
         (true, true) => "-->>",
         (false, false) => "-x",
         (true, false) => "--x",
     };
-    format!("{}{arrow}{}: {}", record.node, record.peer, plain(&message_at(record)))
+    format!("{}{arrow}{}: {}", record.node, record.peer, escape(&describe_message(record)))
 }
 
 /// Escapes all characters that have a meaning in Mermaid.
-fn plain(text: &str) -> String {
+fn escape(text: &str) -> String {
     text.replace('#', "#35;")
         .replace(';', "#59;")
         .replace("#35#59;", "#35;")
@@ -75,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_mean_nothing_to_mermaid() {
-        assert_eq!(plain("applies c1#3; then <b>"), "applies c1#35;3#59; then #lt;b#gt;");
+    fn escape_encodes_mermaid_special_characters() {
+        assert_eq!(escape("applies c1#3; then <b>"), "applies c1#35;3#59; then #lt;b#gt;");
     }
 }

@@ -1,4 +1,4 @@
 //! Reads and writes client histories.
 
-pub mod read;
-pub mod write;
+pub mod history_export;
+pub mod history_import;

@@ -1,5 +1,5 @@
-//! A compact encoding for columns of numbers. Where it helps, a column stores differences instead of values. Each byte
-//! holds seven bits.
+//! A compact encoding for columns of numbers: each value, or its delta from an earlier one, is stored
+//! as a varint.
 //!
 //! `page/run/data.js` decodes the columns.
 
@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 pub(super) struct Column {
     name: &'static str,
     length: usize,
-    form: Form,
+    form: Encoding,
 }
 
 /// How the values of a column are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum Form {
+enum Encoding {
     /// The value itself.
     Plain,
     /// The difference from the value before.
@@ -30,7 +30,7 @@ enum Form {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Columns {
     /// The description of each column, in order.
-    pub(super) index: Vec<Column>,
+    pub(super) descriptors: Vec<Column>,
     /// The encoded values.
     pub(super) bytes: Vec<u8>,
 }
@@ -38,35 +38,43 @@ pub(super) struct Columns {
 impl Columns {
     /// Adds a column with small or few different values.
     pub(super) fn add(&mut self, name: &'static str, values: impl IntoIterator<Item = u64>) {
-        self.write(name, Form::Plain, values.into_iter().map(|value| (0, value)));
+        self.write(name, Encoding::Plain, values.into_iter().map(|value| (0, value)));
     }
 
     /// Adds a column whose values grow or change little from one to the next.
     pub(super) fn add_deltas(&mut self, name: &'static str, values: impl IntoIterator<Item = u64>) {
-        self.write(name, Form::Deltas, values.into_iter().map(|value| (0, value)));
+        self.write(name, Encoding::Deltas, values.into_iter().map(|value| (0, value)));
     }
 
     /// Adds a column in which each value is close to the last one with the same key.
     pub(super) fn add_keyed(&mut self, name: &'static str, values: impl IntoIterator<Item = (u64, u64)>) {
-        self.write(name, Form::Keyed, values);
+        self.write(name, Encoding::Keyed, values);
     }
 
-    fn write(&mut self, name: &'static str, form: Form, values: impl IntoIterator<Item = (u64, u64)>) {
+    fn write(
+        &mut self,
+        name: &'static str,
+        encoding: Encoding,
+        values: impl IntoIterator<Item = (u64, u64)>,
+    ) {
         let mut length = 0;
         let mut last: BTreeMap<u64, i64> = BTreeMap::new();
         for (key, value) in values {
             let value = value as i64;
             let last = last.entry(key).or_default();
-            put(&mut self.bytes, if form == Form::Plain { value } else { value.wrapping_sub(*last) });
+            write_varint(
+                &mut self.bytes,
+                if encoding == Encoding::Plain { value } else { value.wrapping_sub(*last) },
+            );
             (*last, length) = (value, length + 1);
         }
-        self.index.push(Column { name, length, form });
+        self.descriptors.push(Column { name, length, form: encoding });
     }
 }
 
-/// Writes a number, lowest seven bits first. The sign is in the lowest bit. The top bit of a byte says that more bytes
-/// follow.
-fn put(bytes: &mut Vec<u8>, value: i64) {
+/// Appends a zigzag-encoded LEB128 varint: low seven bits first, the sign in the lowest bit, and the
+/// top bit of each byte as the continuation flag.
+fn write_varint(bytes: &mut Vec<u8>, value: i64) {
     let mut rest = (value << 1 ^ value >> 63) as u64;
     while rest > 127 {
         bytes.push(rest as u8 | 128);
@@ -80,13 +88,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn small_numbers_and_small_steps_take_a_byte() {
+    fn small_values_and_deltas_encode_in_one_byte() {
         let mut columns = Columns::default();
         columns.add("plain", [0, 1, 63, 64]);
         columns.add_deltas("deltas", [1000, 1001, 999]);
         columns.add_keyed("keyed", [(1, 9), (2, 5), (1, 8), (2, 5)]);
         assert_eq!(columns.bytes, [0, 2, 126, 128, 1, 208, 15, 2, 3, 18, 10, 1, 0]);
-        let deltas = Column { name: "deltas", length: 3, form: Form::Deltas };
-        assert_eq!(columns.index[1], deltas);
+        let deltas = Column { name: "deltas", length: 3, form: Encoding::Deltas };
+        assert_eq!(columns.descriptors[1], deltas);
     }
 }

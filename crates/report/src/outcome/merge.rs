@@ -1,14 +1,17 @@
-//! Merges the results of the shards of one campaign. The sum is the result that the whole campaign would have had.
+//! Merges the results of a campaign's shards into the result of the unsharded campaign.
 //!
-//! Shards of different campaigns are refused, because their sum would be meaningless.
+//! Shards of different campaigns are rejected, because merging them would be meaningless.
 
 use crate::outcome::record::Record;
 use crate::outcome::test_report::{Regressions, TestReport};
-use crate::sections::failure_groups::{Earlier, Fate};
-use crate::subject::{Asked, Subject};
-use whitewater_campaign::group::{Group, Groups};
+use crate::sections::failure_groups::{RetriedFailure, RetryResult};
+use crate::subject::{CommandOptions, Subject};
+use whitewater_campaign::group::{FailureGroup, FailureGroups};
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
+
+#[doc(hidden)]
+pub use crate::compat::merge::*;
 
 /// Merges records into one. Each record comes with a name for error messages.
 ///
@@ -16,54 +19,56 @@ use whitewater_check::exemptions::Exemptions;
 ///
 /// Returns an error if there are no records, if two records contain the same seeds, or if they do not belong to the
 /// same campaign.
-pub fn merged(records: Vec<(String, Record)>) -> Result<Record, String> {
-    merged_as_read(records.into_iter().map(Ok))
+pub fn merge_records(records: Vec<(String, Record)>) -> Result<Record, String> {
+    merge_record_stream(records.into_iter().map(Ok))
 }
 
-/// Does the same with records that are read one by one, so that the memory does not grow with their number.
+/// Like [`merge_records`], but consumes the records one at a time, so that memory use does not grow with
+/// their number.
 ///
 /// # Errors
 ///
-/// As [`merged`], and if one cannot be read.
-pub fn merged_as_read(
+/// As [`merge_records`], and if a record cannot be read.
+pub fn merge_record_stream(
     records: impl Iterator<Item = Result<(String, Record), String>>,
 ) -> Result<Record, String> {
-    let reports = records.map(|read| read.map(|(name, record)| (name, record.into())));
-    merged_reports(reports, |_| ()).map(|report| report.record)
+    let reports = records.map(|result| result.map(|(name, record)| (name, record.into())));
+    merge_reports(reports, |_| ()).map(|report| report.record)
 }
 
-/// Does the same with whole reports, whose identities must match. Calls `warn` once if it cannot be verified that all
-/// of them tested the same system.
+/// Merges whole reports, whose identities must match. Calls `warn` once if it cannot verify that
+/// they all tested the same system.
 ///
 /// # Errors
 ///
-/// As [`merged_as_read`].
-pub fn merged_reports(
+/// As [`merge_record_stream`].
+pub fn merge_reports(
     mut reports: impl Iterator<Item = Result<(String, TestReport), String>>,
     warn: impl FnOnce(String),
 ) -> Result<TestReport, String> {
-    let (first, mut all) = reports.next().ok_or("no reports to merge")??;
-    let mut claimed = all.record.shards.done.clone();
-    widen(&mut all);
-    let mut groups = vec![Groups::default(); all.record.subjects.len()];
-    sort_in(&mut groups, &all.record.subjects, std::mem::take(&mut all.record.groups));
+    let (first_name, mut base) = reports.next().ok_or("no reports to merge")??;
+    let mut seen_shards = base.record.shards.done.clone();
+    widen_to_campaign(&mut base);
+    let mut groups = vec![FailureGroups::default(); base.record.subjects.len()];
+    add_groups(&mut groups, &base.record.subjects, std::mem::take(&mut base.record.groups));
     let mut warning = None;
     for report in reports {
         let (name, mut other) = report?;
-        if let Some(why) = conflict(&all, &other) {
-            return Err(format!("{name} and {first} are from different campaigns: {why}"));
+        if let Some(reason) = conflict(&base, &other) {
+            return Err(format!("{name} and {first_name} are from different campaigns: {reason}"));
         }
-        if let Some(shard) = other.record.shards.done.iter().find(|shard| !claimed.insert(**shard)) {
-            return Err(format!("{name}: duplicate shard {shard}/{}", all.record.shards.of));
+        if let Some(shard) = other.record.shards.done.iter().find(|shard| !seen_shards.insert(**shard)) {
+            return Err(format!("{name}: duplicate shard {shard}/{}", base.record.shards.of));
         }
-        let unverified = |why| format!("cannot verify that {name} and {first} tested the same system: {why}");
-        warning = warning.or_else(|| doubt(&all, &other).map(unverified));
-        widen(&mut other);
-        sort_in(&mut groups, &all.record.subjects, std::mem::take(&mut other.record.groups));
-        add(&mut all, other);
+        let unverified =
+            |reason| format!("cannot verify that {name} and {first_name} tested the same system: {reason}");
+        warning = warning.or_else(|| unverified_reason(&base, &other).map(unverified));
+        widen_to_campaign(&mut other);
+        add_groups(&mut groups, &base.record.subjects, std::mem::take(&mut other.record.groups));
+        merge_into(&mut base, other);
     }
-    let record = &mut all.record;
-    record.groups = groups.iter().flat_map(Groups::iter).cloned().collect();
+    let record = &mut base.record;
+    record.groups = groups.iter().flat_map(FailureGroups::iter).cloned().collect();
     record.earlier.sort_by(|a, b| a.capsule.cmp(&b.capsule));
     record.hung.sort_by(|a, b| (&a.scenario, a.seed).cmp(&(&b.scenario, b.seed)));
     if record.summaries.iter().any(|summary| u128::from(summary.totals.runs) > summary.wanted) {
@@ -72,139 +77,154 @@ pub fn merged_reports(
         );
     }
     if record.shards.are_complete() {
-        // The complete result has the same bytes as that of a single machine.
-        all.identity = None;
+        // Drop the identity, so that the output is byte-identical to that of an unsharded campaign.
+        base.identity = None;
         if let Some(warning) = warning {
             warn(warning);
         }
     }
-    all.keep_suite_examples();
-    Ok(all)
+    base.keep_suite_examples();
+    Ok(base)
 }
 
-/// Turns the report of a shard into a part of the whole campaign. A shard that was stopped keeps its runs and its
-/// failures, but does not count as done.
-fn widen(report: &mut TestReport) {
-    let is_short = report.record.shards.only().is_some() && report.unfinished().any(|runs| runs > 0);
-    if report.interrupted || is_short {
+/// Widens the scope of a shard's report to the whole campaign. An interrupted shard keeps its runs
+/// and failures, but does not count as done.
+fn widen_to_campaign(report: &mut TestReport) {
+    let is_incomplete =
+        report.record.shards.single_shard().is_some() && report.unfinished_runs().any(|runs| runs > 0);
+    if report.interrupted || is_incomplete {
         report.record.shards.done.clear();
     }
     (report.scope, report.interrupted) = (Shard::WHOLE, false);
 }
 
-/// The reason why the results of two reports must not be added up, if there is one.
+/// Returns why two reports must not be merged, or `None` if they may be.
 #[must_use]
-pub fn conflict(all: &TestReport, other: &TestReport) -> Option<String> {
-    if let Some(why) = all.regressions.as_ref().and_then(|mine| mine.conflict(other.regressions.as_ref()?)) {
-        return Some(why);
+pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
+    if let Some(reason) = base.regressions.as_ref().and_then(|lhs| lhs.conflict(other.regressions.as_ref()?))
+    {
+        return Some(reason);
     }
-    if all.suite != other.suite {
+    if base.suite != other.suite {
         return Some("the profiles, budgets, first seeds or tested features differ".to_owned());
     }
-    of_another_campaign(&all.record, &other.record)
-        .or_else(|| exemptions_differ(&all.exemptions, &other.exemptions))
-        .or_else(|| match (&all.identity, &other.identity) {
-            (Some(mine), Some(theirs)) => mine.conflict(theirs),
+    campaign_mismatch(&base.record, &other.record)
+        .or_else(|| exemptions_differ(&base.exemptions, &other.exemptions))
+        .or_else(|| match (&base.identity, &other.identity) {
+            (Some(lhs), Some(rhs)) => lhs.conflict(rhs),
             (None, None) => None,
             (_, _) => Some("the versions of Whitewater differ".to_owned()),
         })
 }
 
-/// The reason why two reports without a conflict might still be about different systems, if there is one.
+/// Returns why two non-conflicting reports cannot be verified to have tested the same system, or
+/// `None` if they can.
 #[must_use]
-pub fn doubt(all: &TestReport, other: &TestReport) -> Option<&'static str> {
-    match (&all.identity, &other.identity) {
-        (Some(mine), Some(theirs)) => mine.doubt(theirs),
+pub fn unverified_reason(base: &TestReport, other: &TestReport) -> Option<&'static str> {
+    match (&base.identity, &other.identity) {
+        (Some(lhs), Some(rhs)) => lhs.unverified_reason(rhs),
         (_, _) => Some("an older version of Whitewater wrote them"),
     }
 }
 
-/// Returns the reason why a record belongs to another campaign, if it does.
+/// Returns how the campaigns of two records differ, or `None` if they are the same campaign.
 #[must_use]
-pub fn of_another_campaign(all: &Record, other: &Record) -> Option<String> {
-    let differ = |what: &str, differs: &dyn Fn(&Subject, &Subject) -> bool| {
-        all.subjects.iter().zip(&other.subjects).any(|(a, b)| differs(a, b)).then(|| format!("{what} differ"))
+pub fn campaign_mismatch(base: &Record, other: &Record) -> Option<String> {
+    let differ = |aspect: &str, differs: &dyn Fn(&Subject, &Subject) -> bool| {
+        base.subjects
+            .iter()
+            .zip(&other.subjects)
+            .any(|(a, b)| differs(a, b))
+            .then(|| format!("{aspect} differ"))
     };
-    let options = |one: &Subject| Asked { program: String::new(), ..one.asked.clone() };
+    let options = |subject: &Subject| CommandOptions { program: String::new(), ..subject.asked.clone() };
     // A campaign with a time limit reports the last seed that it reached.
-    let seeds = |one: &Subject| (one.seeds.first(), (!all.timed).then_some(one.seeds));
-    if all.shards.of != other.shards.of {
+    let seeds = |subject: &Subject| (subject.seeds.first(), (!base.timed).then_some(subject.seeds));
+    if base.shards.of != other.shards.of {
         return Some("the shard counts differ".to_owned());
     }
-    if !all.subjects.iter().map(|one| &one.file).eq(other.subjects.iter().map(|one| &one.file)) {
+    if !base
+        .subjects
+        .iter()
+        .map(|subject| &subject.file)
+        .eq(other.subjects.iter().map(|subject| &subject.file))
+    {
         return Some("the scenarios differ".to_owned());
     }
     differ("the scenario contents", &|a, b| a.scenario.text() != b.scenario.text())
         .or(differ("the systems", &|a, b| a.asked.overrides != b.asked.overrides))
-        .or(differ("the programs", &|a, b| a.external().zip(b.external()).is_some_and(|(a, b)| a != b)))
+        .or(differ("the programs", &|a, b| {
+            a.external_program().zip(b.external_program()).is_some_and(|(a, b)| a != b)
+        }))
         .or(differ("the options", &|a, b| options(a) != options(b)))
         .or_else(|| {
-            all.subjects
+            base.subjects
                 .iter()
                 .zip(&other.subjects)
                 .find_map(|(a, b)| exemptions_differ(a.scenario.exemptions(), b.scenario.exemptions()))
         })
-        .or(differ("the limits", &|_, _| (all.named, all.timed) != (other.named, other.timed)))
+        .or(differ("the limits", &|_, _| (base.named, base.timed) != (other.named, other.timed)))
         .or(differ("the seeds", &|a, b| seeds(a) != seeds(b)))
 }
 
-/// Sources and reasons do not affect runs, so they may differ.
-fn exemptions_differ(mine: &Exemptions, theirs: &Exemptions) -> Option<String> {
-    let entries = |all: &Exemptions| {
-        Vec::from_iter(all.known_failures().iter().map(|one| (one.cause.clone(), one.recorded)))
+/// Compares the waivers and known failures of two reports. Their sources and reasons are ignored,
+/// because they do not affect runs.
+fn exemptions_differ(lhs: &Exemptions, rhs: &Exemptions) -> Option<String> {
+    let entries = |exemptions: &Exemptions| {
+        Vec::from_iter(exemptions.known_failures().iter().map(|known| (known.cause.clone(), known.recorded)))
     };
-    if mine.waived().ne(theirs.waived()) {
+    if lhs.waived().ne(rhs.waived()) {
         return Some("the waivers differ".to_owned());
     }
-    (entries(mine) != entries(theirs)).then(|| "the known failures differ".to_owned())
+    (entries(lhs) != entries(rhs)).then(|| "the known failures differ".to_owned())
 }
 
-fn add(all: &mut TestReport, mut other: TestReport) {
-    let Record { subjects, summaries, hung, shards, named, timed, .. } = &mut all.record;
-    for (place, theirs) in other.record.summaries.iter().enumerate() {
+fn merge_into(base: &mut TestReport, mut other: TestReport) {
+    let Record { subjects, summaries, hung, shards, named: max_listed, timed, .. } = &mut base.record;
+    for (index, summary) in other.record.summaries.iter().enumerate() {
         match timed {
-            true => summaries[place].wanted += theirs.wanted,
-            false => summaries[place].skip_runs(other.skipped[place]),
+            true => summaries[index].wanted += summary.wanted,
+            false => summaries[index].skip_runs(other.skipped[index]),
         }
-        summaries[place].merge(theirs, *named);
-        all.skipped[place] += other.skipped[place];
+        summaries[index].merge(summary, *max_listed);
+        base.skipped[index] += other.skipped[index];
     }
-    for (subject, theirs) in subjects.iter_mut().zip(other.record.subjects) {
-        if theirs.seeds.last() > subject.seeds.last() {
-            subject.seeds = theirs.seeds;
+    for (subject, incoming) in subjects.iter_mut().zip(other.record.subjects) {
+        if incoming.seeds.last() > subject.seeds.last() {
+            subject.seeds = incoming.seeds;
         }
-        if theirs.asked.external().is_some() {
-            subject.asked = theirs.asked;
+        if incoming.asked.external_program().is_some() {
+            subject.asked = incoming.asked;
         }
     }
-    all.causes.merge(&other.causes);
-    all.regressions = Regressions::merged(all.regressions.take(), other.regressions);
+    base.causes.merge(&other.causes);
+    base.regressions = Regressions::merge(base.regressions.take(), other.regressions);
     hung.extend(other.record.hung);
     shards.done.extend(other.record.shards.done);
-    if let (Some(mine), Some(theirs)) = (&mut all.identity, other.identity) {
-        mine.absorb(theirs);
+    if let (Some(lhs), Some(rhs)) = (&mut base.identity, other.identity) {
+        lhs.merge(rhs);
     }
     for saved in other.record.earlier {
         let evidence = other.evidence.remove(&saved.capsule);
-        add_saved(all, saved, evidence);
+        add_saved_failure(base, saved, evidence);
     }
 }
 
-/// Adds groups of failures to those of their scenarios.
-fn sort_in(all: &mut [Groups], subjects: &[Subject], groups: Vec<Group>) {
+/// Adds each failure group to the groups of its scenario.
+fn add_groups(by_scenario: &mut [FailureGroups], subjects: &[Subject], groups: Vec<FailureGroup>) {
     for group in groups {
-        if let Some(place) = subjects.iter().position(|subject| subject.file == group.scenario) {
-            all[place].add(group);
+        if let Some(index) = subjects.iter().position(|subject| subject.file == group.scenario) {
+            by_scenario[index].add(group);
         }
     }
 }
 
-/// Lists each saved failure once. It still fails if it fails in any report.
-fn add_saved(all: &mut TestReport, saved: Earlier, evidence: Option<String>) {
-    let known = &mut all.record.earlier;
-    if saved.fate == Fate::Fails || known.iter().all(|one| one.capsule != saved.capsule) {
-        known.retain(|one| one.capsule != saved.capsule);
-        all.evidence.extend(evidence.map(|text| (saved.capsule.clone(), text)));
+/// Adds a saved failure without duplicating it. It counts as failing if it fails in any report.
+fn add_saved_failure(base: &mut TestReport, saved: RetriedFailure, evidence: Option<String>) {
+    let known = &mut base.record.earlier;
+    if saved.fate == RetryResult::Fails || known.iter().all(|existing| existing.capsule != saved.capsule) {
+        known.retain(|existing| existing.capsule != saved.capsule);
+        base.evidence.extend(evidence.map(|text| (saved.capsule.clone(), text)));
         known.push(saved);
     }
 }

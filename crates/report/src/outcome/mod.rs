@@ -1,6 +1,6 @@
 //! The results of `run`, `fuzz` and `merge`, independent of the output format.
 
-pub(crate) mod failure_kinds;
+pub(crate) mod failure_items;
 pub mod identity;
 pub mod merge;
 pub mod record;

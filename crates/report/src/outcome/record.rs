@@ -1,10 +1,10 @@
 //! The results of a campaign, with everything that is needed to merge them with others.
 
-use crate::sections::failure_groups::{Earlier, Fate, Hung};
+use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use whitewater_campaign::group::Group;
+use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
@@ -17,14 +17,14 @@ pub struct Record {
     /// The summary of each scenario.
     pub summaries: Vec<Summary>,
     /// The groups of failures.
-    pub groups: Vec<Group>,
-    /// The results for earlier failures.
-    pub earlier: Vec<Earlier>,
+    pub groups: Vec<FailureGroup>,
+    /// The results of retrying the failures that earlier campaigns saved.
+    pub earlier: Vec<RetriedFailure>,
     /// The runs with a step that did not return.
-    pub hung: Vec<Hung>,
+    pub hung: Vec<HungRun>,
     /// The shards that these results cover.
     pub shards: Shards,
-    /// How many failing seeds of each scenario are listed, lowest first.
+    /// The maximum number of failing seeds listed per scenario, lowest first.
     pub named: usize,
     /// Whether the campaign had a time limit and not a fixed number of seeds.
     pub timed: bool,
@@ -43,11 +43,11 @@ impl Shards {
     /// A single shard.
     #[must_use]
     pub fn one(shard: Shard) -> Self {
-        Self { of: shard.of(), done: [shard.number()].into() }
+        Self { of: shard.total(), done: [shard.number()].into() }
     }
 
     /// The shard, if exactly one is present.
-    pub(crate) fn only(&self) -> Option<Shard> {
+    pub(crate) fn single_shard(&self) -> Option<Shard> {
         Shard::new(*self.done.first().filter(|_| self.done.len() == 1)?, self.of)
     }
 
@@ -70,13 +70,16 @@ impl Record {
         self.subjects.iter().zip(&self.summaries).collect()
     }
 
-    /// The properties of earlier failures that still fail.
+    /// Returns the properties of the saved failures that still reproduce.
     pub fn still_violated(&self) -> impl Iterator<Item = Property> {
-        self.earlier.iter().filter(|one| one.fate == Fate::Fails).map(|one| one.property)
+        self.earlier
+            .iter()
+            .filter(|failure| failure.fate == RetryResult::Fails)
+            .map(|failure| failure.property)
     }
 
-    /// The start of the commands in the report.
-    pub(crate) fn program(&self) -> &str {
+    /// Returns the prefix of the commands that the report prints.
+    pub(crate) fn command_prefix(&self) -> &str {
         self.subjects.first().map_or("", |subject| &subject.asked.program)
     }
 }

@@ -3,13 +3,13 @@
 use crate::sections::totals::Tally;
 use whitewater_check::property::Property;
 
-/// The overall result. When several apply, the greatest wins.
+/// The overall result of a command. If several apply, the last variant among them takes precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Status {
-    /// Every requested run that the system supports was done and passed.
+    /// Every requested run that the system supports finished and passed.
     Passed,
-    /// There was no scenario, or the system refused all of them.
+    /// There was no scenario, or the system supports none of them.
     NothingRan,
     /// Nothing failed, but runs or shards are missing.
     Incomplete,
@@ -17,7 +17,7 @@ pub enum Status {
     Unmet,
     /// A property was violated, or the system panicked or hung.
     Violated,
-    /// Two runs of one seed differ.
+    /// Two runs with the same seed diverged.
     Nondeterministic,
     /// A signal stopped the command.
     Interrupted,

@@ -1,20 +1,23 @@
 //! Compares a published figure with simulated values: tables in Markdown, and all values as CSV.
 
-use crate::text::format::{counted, grouped};
+use crate::text::format::{format_number, pluralize};
 use std::fmt::Write;
 
+#[doc(hidden)]
+pub use crate::compat::figure::*;
+
 /// Nanoseconds in a millisecond. Tables are in milliseconds.
-const MS: f64 = 1e6;
+const NANOS_PER_MS: f64 = 1e6;
 
 /// Values of simulated trials, one for each seed, in nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Values {
+pub struct Samples {
     /// Pairs of seed and value, in the order of the seeds.
     trials: Vec<(u64, u64)>,
     sorted: Vec<u64>,
 }
 
-impl Values {
+impl Samples {
     /// Takes pairs of seed and value, in the order of the seeds.
     #[must_use]
     pub fn new(trials: Vec<(u64, u64)>) -> Self {
@@ -38,27 +41,27 @@ impl Values {
     pub fn quantile(&self, percent: usize) -> f64 {
         assert!(!self.sorted.is_empty(), "without values there is no quantile");
         let rank = (self.sorted.len() * percent).div_ceil(100).max(1);
-        self.sorted[rank - 1] as f64 / MS
+        self.sorted[rank - 1] as f64 / NANOS_PER_MS
     }
 
     /// The mean, in milliseconds.
     #[must_use]
     pub fn mean(&self) -> f64 {
-        self.sorted.iter().map(|value| *value as f64).sum::<f64>() / MS / self.sorted.len() as f64
+        self.sorted.iter().map(|value| *value as f64).sum::<f64>() / NANOS_PER_MS / self.sorted.len() as f64
     }
 
-    /// The same numbers as in [`Published::numbers`], in milliseconds.
+    /// Returns the same statistics as [`Published::numbers`], in milliseconds.
     #[must_use]
-    pub fn numbers(&self) -> [f64; 7] {
-        let [least, p10, median, p90, p99, greatest] = PERCENTS.map(|percent| self.quantile(percent));
-        [least, p10, median, self.mean(), p90, p99, greatest]
+    pub fn statistics(&self) -> [f64; 7] {
+        let [min, p10, median, p90, p99, max] = PERCENTS.map(|percent| self.quantile(percent));
+        [min, p10, median, self.mean(), p90, p99, max]
     }
 }
 
 /// The published quantiles, in percent.
 const PERCENTS: [usize; 6] = [0, 10, 50, 90, 99, 100];
 
-/// The published numbers of one line of the figure.
+/// The published statistics of one curve of the figure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Published {
     /// The name of the line.
@@ -74,14 +77,14 @@ impl Published {
     /// # Errors
     ///
     /// Returns the first line that does not have this form.
-    pub fn read(csv: &str) -> Result<Vec<Self>, String> {
+    pub fn parse_csv(csv: &str) -> Result<Vec<Self>, String> {
         let line = |line: &str| {
-            Self::of(line).ok_or_else(|| format!("expected a name and 7 numbers, found `{line}`"))
+            Self::parse_line(line).ok_or_else(|| format!("expected a name and 7 numbers, found `{line}`"))
         };
         csv.lines().skip(1).map(line).collect()
     }
 
-    fn of(line: &str) -> Option<Self> {
+    fn parse_line(line: &str) -> Option<Self> {
         let (name, numbers) = line.split_once(',')?;
         let number = |text: &str| match text {
             "" => Some(None),
@@ -93,14 +96,14 @@ impl Published {
 
     /// The median and the mean, in milliseconds.
     #[must_use]
-    pub fn centre(&self) -> [Option<u32>; 2] {
+    pub fn median_and_mean(&self) -> [Option<u32>; 2] {
         [self.numbers[2], self.numbers[3]]
     }
 
     /// The published quantiles: pairs of percent and milliseconds.
     pub fn quantiles(&self) -> impl Iterator<Item = (usize, f64)> {
-        let [least, p10, median, _, p90, p99, greatest] = self.numbers;
-        let values = [least, p10, median, p90, p99, greatest];
+        let [min, p10, median, _, p90, p99, max] = self.numbers;
+        let values = [min, p10, median, p90, p99, max];
         PERCENTS.into_iter().zip(values).filter_map(|(percent, value)| Some((percent, f64::from(value?))))
     }
 }
@@ -111,27 +114,27 @@ pub fn deviation(simulated: f64, published: u32) -> f64 {
     simulated / f64::from(published) - 1.0
 }
 
-/// One line of the figure.
+/// One curve of the figure: its published statistics and the simulated samples.
 #[derive(Clone, Copy, Debug)]
 pub struct Line<'a> {
     /// The published numbers.
     pub published: &'a Published,
     /// The simulated values.
-    pub values: &'a Values,
+    pub values: &'a Samples,
 }
 
 /// A Markdown table with the whole distributions: for each line, the published numbers and below them the simulated
 /// ones.
 #[must_use]
-pub fn distributions(lines: &[Line<'_>]) -> String {
-    let head = ["election timeout (ms)", "", "min", "p10", "median", "mean", "p90", "p99", "max"];
-    let mut text = table_head(&head);
+pub fn distribution_table(lines: &[Line<'_>]) -> String {
+    let headings = ["election timeout (ms)", "", "min", "p10", "median", "mean", "p90", "p99", "max"];
+    let mut text = table_header(&headings);
     for Line { published, values } in lines {
-        let measured = published.numbers.map(|number| number.map_or("-".to_owned(), whole));
-        row(&mut text, [published.line.clone(), "published".to_owned()].into_iter().chain(measured));
-        let simulated = values.numbers().map(rounded);
-        let first = counted(values.sorted().len() as u64, "trial");
-        row(&mut text, [first, "simulated".to_owned()].into_iter().chain(simulated));
+        let reference = published.numbers.map(|number| number.map_or("-".to_owned(), format_integer));
+        push_row(&mut text, [published.line.clone(), "published".to_owned()].into_iter().chain(reference));
+        let simulated = values.statistics().map(rounded);
+        let trials = pluralize(values.sorted().len() as u64, "trial");
+        push_row(&mut text, [trials, "simulated".to_owned()].into_iter().chain(simulated));
     }
     text
 }
@@ -139,57 +142,58 @@ pub fn distributions(lines: &[Line<'_>]) -> String {
 /// A Markdown table with medians and means: a row for each name and a column for each line, with the difference from
 /// the published numbers.
 #[must_use]
-pub fn centres(rows: &[(&str, Vec<Line<'_>>)]) -> String {
-    let names = rows.first().into_iter().flat_map(|(_, lines)| lines);
-    let mut head = vec!["median / mean (ms)".to_owned()];
-    head.extend(names.clone().map(|line| line.published.line.clone()));
-    let mut text = table_head(&head.iter().map(String::as_str).collect::<Vec<_>>());
-    let published = names.map(|line| {
-        let [median, mean] = line.published.centre().map(|number| number.map_or("-".to_owned(), whole));
+pub fn median_mean_table(rows: &[(&str, Vec<Line<'_>>)]) -> String {
+    let first_row = rows.first().into_iter().flat_map(|(_, lines)| lines);
+    let mut headings = vec!["median / mean (ms)".to_owned()];
+    headings.extend(first_row.clone().map(|line| line.published.line.clone()));
+    let mut text = table_header(&headings.iter().map(String::as_str).collect::<Vec<_>>());
+    let published = first_row.map(|line| {
+        let [median, mean] =
+            line.published.median_and_mean().map(|number| number.map_or("-".to_owned(), format_integer));
         format!("{median} / {mean}")
     });
-    row(&mut text, ["published".to_owned()].into_iter().chain(published));
+    push_row(&mut text, ["published".to_owned()].into_iter().chain(published));
     for (name, lines) in rows {
-        row(&mut text, [(*name).to_owned()].into_iter().chain(lines.iter().map(centre)));
+        push_row(&mut text, [(*name).to_owned()].into_iter().chain(lines.iter().map(median_mean_cell)));
     }
     text
 }
 
-fn centre(line: &Line<'_>) -> String {
-    let found = [line.values.quantile(50), line.values.mean()];
-    let off = |(found, published): (f64, Option<u32>)| {
-        published.map_or(String::new(), |published| percent(deviation(found, published)))
+fn median_mean_cell(line: &Line<'_>) -> String {
+    let simulated = [line.values.quantile(50), line.values.mean()];
+    let relative_error = |(simulated, published): (f64, Option<u32>)| {
+        published.map_or(String::new(), |published| format_percent(deviation(simulated, published)))
     };
-    let [median, mean] = line.published.centre();
-    let [first, second] = [(found[0], median), (found[1], mean)].map(off);
-    format!("{} / {} ({first}, {second})", rounded(found[0]), rounded(found[1]))
+    let [median, mean] = line.published.median_and_mean();
+    let [median_error, mean_error] = [(simulated[0], median), (simulated[1], mean)].map(relative_error);
+    format!("{} / {} ({median_error}, {mean_error})", rounded(simulated[0]), rounded(simulated[1]))
 }
 
 /// A fraction as a percentage with its sign.
-fn percent(part: f64) -> String {
-    let tenths = (part * 1_000.0).round() as i64;
+fn format_percent(fraction: f64) -> String {
+    let tenths = (fraction * 1_000.0).round() as i64;
     let sign = if tenths < 0 { '-' } else { '+' };
     format!("{sign}{}.{} %", tenths.abs() / 10, tenths.abs() % 10)
 }
 
 /// A whole number with separators between thousands.
-fn whole(number: u32) -> String {
-    grouped(number)
+fn format_integer(number: u32) -> String {
+    format_number(number)
 }
 
 /// The nearest whole number, with separators between thousands.
 fn rounded(number: f64) -> String {
-    grouped(number.round() as u64)
+    format_number(number.round() as u64)
 }
 
-fn table_head(cells: &[&str]) -> String {
+fn table_header(cells: &[&str]) -> String {
     let mut text = String::new();
-    row(&mut text, cells.iter().map(|cell| (*cell).to_owned()));
-    row(&mut text, cells.iter().map(|_| "---".to_owned()));
+    push_row(&mut text, cells.iter().map(|cell| (*cell).to_owned()));
+    push_row(&mut text, cells.iter().map(|_| "---".to_owned()));
     text
 }
 
-fn row(text: &mut String, cells: impl Iterator<Item = String>) {
+fn push_row(text: &mut String, cells: impl Iterator<Item = String>) {
     let cells: Vec<String> = cells.collect();
     _ = writeln!(text, "| {} |", cells.join(" | "));
 }
@@ -211,30 +215,30 @@ mod tests {
     use super::*;
 
     fn published() -> Vec<Published> {
-        Published::read("line,least,p10,median,mean,p90,p99,greatest\na-b,1,2,4,5,9,,1100\n").unwrap()
+        Published::parse_csv("line,least,p10,median,mean,p90,p99,greatest\na-b,1,2,4,5,9,,1100\n").unwrap()
     }
 
-    fn values() -> Values {
-        Values::new((1..=200).map(|seed| (seed, seed * 7 % 201 * 40_000)).collect())
+    fn values() -> Samples {
+        Samples::new((1..=200).map(|seed| (seed, seed * 7 % 201 * 40_000)).collect())
     }
 
     #[test]
-    fn what_is_published_is_read_and_anything_else_is_refused() {
+    fn published_csv_parses_and_rejects_malformed_lines() {
         let published = published();
-        let found: Vec<(usize, f64)> = published[0].quantiles().collect();
-        assert_eq!(found, [(0, 1.0), (10, 2.0), (50, 4.0), (90, 9.0), (100, 1_100.0)]);
-        assert_eq!(published[0].centre(), [Some(4), Some(5)]);
-        for wrong in ["a", "a,1,2,3", "a,1,2,3,4,5,6,7,8", "a,1,2,3,4,5,6,x", "a,1,2,3,4,5,6,-7"] {
-            let text = format!("head\n{wrong}\n");
+        let quantiles: Vec<(usize, f64)> = published[0].quantiles().collect();
+        assert_eq!(quantiles, [(0, 1.0), (10, 2.0), (50, 4.0), (90, 9.0), (100, 1_100.0)]);
+        assert_eq!(published[0].median_and_mean(), [Some(4), Some(5)]);
+        for malformed in ["a", "a,1,2,3", "a,1,2,3,4,5,6,7,8", "a,1,2,3,4,5,6,x", "a,1,2,3,4,5,6,-7"] {
+            let text = format!("head\n{malformed}\n");
             assert_eq!(
-                Published::read(&text),
-                Err(format!("expected a name and 7 numbers, found `{wrong}`"))
+                Published::parse_csv(&text),
+                Err(format!("expected a name and 7 numbers, found `{malformed}`"))
             );
         }
     }
 
     #[test]
-    fn numbers_are_those_of_the_sorted_values() {
+    fn quantiles_and_mean_match_sorted_samples() {
         let values = values();
         assert_eq!((values.quantile(0), values.quantile(50), values.quantile(100)), (0.04, 4.0, 8.0));
         assert_eq!((values.quantile(99), values.sorted().len()), (7.92, 200));
@@ -242,20 +246,20 @@ mod tests {
     }
 
     #[test]
-    fn tables_have_the_published_beside_the_simulated() {
+    fn tables_show_published_and_simulated_rows() {
         let (published, values) = (published(), values());
         let line = Line { published: &published[0], values: &values };
-        let rows: Vec<String> = distributions(&[line]).lines().map(str::to_owned).collect();
+        let rows: Vec<String> = distribution_table(&[line]).lines().map(str::to_owned).collect();
         assert_eq!(rows[2], "| a-b | published | 1 | 2 | 4 | 5 | 9 | - | 1,100 |");
         assert_eq!(rows[3], "| 200 trials | simulated | 0 | 1 | 4 | 4 | 7 | 8 | 8 |");
-        let rows: Vec<String> = centres(&[("so", vec![line])]).lines().map(str::to_owned).collect();
+        let rows: Vec<String> = median_mean_table(&[("so", vec![line])]).lines().map(str::to_owned).collect();
         assert_eq!(rows[0], "| median / mean (ms) | a-b |");
         assert_eq!(rows[2..], ["| published | 4 / 5 |", "| so | 4 / 4 (+0.0 %, -19.6 %) |"]);
     }
 
     #[test]
-    fn the_csv_has_every_value_as_it_is() {
-        let (published, values) = (published(), Values::new(vec![(1, 12_345_678), (2, 9)]));
+    fn csv_lists_every_sample_unrounded() {
+        let (published, values) = (published(), Samples::new(vec![(1, 12_345_678), (2, 9)]));
         let line = Line { published: &published[0], values: &values };
         assert_eq!(csv(&[line], "time_ns"), "line,seed,time_ns\na-b,1,12345678\na-b,2,9\n");
     }

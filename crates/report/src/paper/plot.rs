@@ -1,15 +1,14 @@
-//! Draws cumulative distributions as SVG, over a logarithmic time axis: the share of values that are at most a given
-//! time.
+//! Draws cumulative distribution functions as SVG, on a logarithmic time axis.
 //!
-//! Each curve goes through every simulated value. Published values are drawn as rings beside it. The colours follow the
-//! light or dark scheme of the reader, and use only CSS that old programs know. Neighbouring curves also differ in
-//! their dashes.
+//! Each curve passes through every simulated value. Published values are drawn as rings next to it.
+//! The colours follow the viewer's light or dark scheme, using only CSS that old renderers support.
+//! Neighbouring curves also differ in their dash pattern.
 
-use crate::text::format::escaped;
+use crate::text::format::escape_xml;
 use std::fmt::Write;
 
 /// Nanoseconds in a millisecond.
-const MS: f64 = 1e6;
+const NANOS_PER_MS: f64 = 1e6;
 
 /// A plot with its curves.
 #[derive(Clone, Debug)]
@@ -100,13 +99,13 @@ pub fn svg(plot: &Plot<'_>) -> String {
          aria-label=\"{title}\">\n<style>{STYLE}</style>\n\
          <rect class=\"page\" width=\"{WIDTH}\" height=\"{HEIGHT}\"/>\n\
          <text class=\"title\" x=\"{LEFT}\" y=\"26\">{title}</text>\n",
-        title = escaped(plot.title)
+        title = escape_xml(plot.title)
     );
-    axes(plot, &mut text);
+    draw_axes(plot, &mut text);
     for curve in &plot.curves {
-        draw(plot, curve, &mut text);
+        draw_curve(plot, curve, &mut text);
     }
-    legend(plot, &mut text);
+    draw_legend(plot, &mut text);
     text + "</svg>\n"
 }
 
@@ -114,25 +113,25 @@ impl Plot<'_> {
     /// The x coordinate of a time in milliseconds. Times outside the axis are at its ends.
     fn x(&self, ms: f64) -> f64 {
         let (from, to) = self.range_ms;
-        let part = (ms / from).ln() / (to / from).ln();
-        LEFT + (RIGHT - LEFT) * part.clamp(0.0, 1.0)
+        let fraction = (ms / from).ln() / (to / from).ln();
+        LEFT + (RIGHT - LEFT) * fraction.clamp(0.0, 1.0)
     }
 
     /// The times with a label on the axis: 1, 2 and 5 times each power of ten, or 1 and 3 times if there is little
     /// room.
-    fn named(&self) -> Vec<f64> {
+    fn tick_labels(&self) -> Vec<f64> {
         let (from, to) = self.range_ms;
         let decade = (RIGHT - LEFT) / (to / from).log10();
-        let steps: &[f64] = if decade < 200.0 { &[1.0, 3.0] } else { &[1.0, 2.0, 5.0] };
-        self.within(steps)
+        let multipliers: &[f64] = if decade < 200.0 { &[1.0, 3.0] } else { &[1.0, 2.0, 5.0] };
+        self.ticks(multipliers)
     }
 
     /// The multiples of powers of ten that are on the axis.
-    fn within(&self, steps: &[f64]) -> Vec<f64> {
+    fn ticks(&self, multipliers: &[f64]) -> Vec<f64> {
         let (from, to) = self.range_ms;
         let powers = (0..8).map(|power| 10_f64.powi(power));
         powers
-            .flat_map(|power| steps.iter().map(move |step| step * power))
+            .flat_map(|power| multipliers.iter().map(move |multiplier| multiplier * power))
             .filter(|time| (from..=to).contains(time))
             .collect()
     }
@@ -143,8 +142,8 @@ fn y(percent: f64) -> f64 {
     BOTTOM - (BOTTOM - TOP) * percent / 100.0
 }
 
-fn axes(plot: &Plot<'_>, text: &mut String) {
-    for time in plot.within(&[2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0]) {
+fn draw_axes(plot: &Plot<'_>, text: &mut String) {
+    for time in plot.ticks(&[2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0]) {
         let x = plot.x(time);
         _ = writeln!(text, "<path class=\"fine\" d=\"M{x:.1} {TOP}V{BOTTOM}\"/>");
     }
@@ -154,10 +153,10 @@ fn axes(plot: &Plot<'_>, text: &mut String) {
         let (x, y) = (LEFT - 8.0, y + 4.0);
         _ = writeln!(text, "<text x=\"{x:.1}\" y=\"{y:.1}\" text-anchor=\"end\">{percent} %</text>");
     }
-    for time in plot.named() {
+    for time in plot.tick_labels() {
         let (x, y) = (plot.x(time), BOTTOM + 18.0);
         _ = writeln!(text, "<path class=\"grid\" d=\"M{x:.1} {TOP}V{BOTTOM}\"/>");
-        let name = time_name(time);
+        let name = time_label(time);
         _ = writeln!(text, "<text x=\"{x:.1}\" y=\"{y:.1}\" text-anchor=\"middle\">{name}</text>");
     }
     let (width, height) = (RIGHT - LEFT, BOTTOM - TOP);
@@ -166,7 +165,7 @@ fn axes(plot: &Plot<'_>, text: &mut String) {
         "<rect class=\"frame\" x=\"{LEFT}\" y=\"{TOP}\" width=\"{width}\" height=\"{height}\"/>"
     );
     let (x, y) = ((LEFT + RIGHT) / 2.0, BOTTOM + 42.0);
-    let label = escaped(plot.label);
+    let label = escape_xml(plot.label);
     _ = writeln!(text, "<text x=\"{x:.1}\" y=\"{y:.1}\" text-anchor=\"middle\">{label}</text>");
     let y = f64::midpoint(TOP, BOTTOM);
     _ = writeln!(
@@ -175,14 +174,14 @@ fn axes(plot: &Plot<'_>, text: &mut String) {
     );
 }
 
-fn time_name(ms: f64) -> String {
+fn time_label(ms: f64) -> String {
     if ms < 1_000.0 { format!("{ms} ms") } else { format!("{} s", ms / 1_000.0) }
 }
 
 /// Draws a curve, its published values, and the medians of both.
-fn draw(plot: &Plot<'_>, curve: &Curve<'_>, text: &mut String) {
+fn draw_curve(plot: &Plot<'_>, curve: &Curve<'_>, text: &mut String) {
     let Curve { colour, dash, .. } = curve;
-    let path = path(plot, curve.sorted);
+    let path = curve_path(plot, curve.sorted);
     _ = writeln!(text, "<g class=\"c{colour}\">");
     _ = writeln!(text, "<path class=\"curve{}\" d=\"{path}\"/>", dash.class());
     for (percent, ms) in &curve.published {
@@ -192,7 +191,7 @@ fn draw(plot: &Plot<'_>, curve: &Curve<'_>, text: &mut String) {
             text,
             "<circle class=\"ring\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"{r}\"><title>{}: {percent} % published at \
              {ms} ms</title></circle>",
-            escaped(curve.label)
+            escape_xml(curve.label)
         );
     }
     let (x, y) = (plot.x(median(curve.sorted)), y(50.0));
@@ -201,34 +200,34 @@ fn draw(plot: &Plot<'_>, curve: &Curve<'_>, text: &mut String) {
 
 /// The median in milliseconds.
 fn median(sorted: &[u64]) -> f64 {
-    sorted[(sorted.len() - 1) / 2] as f64 / MS
+    sorted[(sorted.len() - 1) / 2] as f64 / NANOS_PER_MS
 }
 
-/// A path through every value. Leaves out values that would be at the same place as the one before.
-fn path(plot: &Plot<'_>, sorted: &[u64]) -> String {
-    let mut path = format!("M{:.1} {:.1}", plot.x(sorted[0] as f64 / MS), y(0.0));
+/// Returns an SVG path through all values, skipping points within a pixel of the previous one.
+fn curve_path(plot: &Plot<'_>, sorted: &[u64]) -> String {
+    let mut path = format!("M{:.1} {:.1}", plot.x(sorted[0] as f64 / NANOS_PER_MS), y(0.0));
     let mut last = (f64::MIN, f64::MIN);
-    for (place, value) in (1..).zip(sorted) {
-        let here = (plot.x(*value as f64 / MS), y(f64::from(place) * 100.0 / sorted.len() as f64));
-        if (here.0 - last.0).abs() + (here.1 - last.1).abs() >= 1.0 || place as usize == sorted.len() {
-            _ = write!(path, "L{:.1} {:.1}", here.0, here.1);
-            last = here;
+    for (rank, value) in (1..).zip(sorted) {
+        let point = (plot.x(*value as f64 / NANOS_PER_MS), y(f64::from(rank) * 100.0 / sorted.len() as f64));
+        if (point.0 - last.0).abs() + (point.1 - last.1).abs() >= 1.0 || rank as usize == sorted.len() {
+            _ = write!(path, "L{:.1} {:.1}", point.0, point.1);
+            last = point;
         }
     }
     path
 }
 
-fn legend(plot: &Plot<'_>, text: &mut String) {
+fn draw_legend(plot: &Plot<'_>, text: &mut String) {
     let x = RIGHT + 22.0;
     let mut y = TOP + 12.0;
     for curve in &plot.curves {
-        let (to, at, Curve { colour, dash, .. }) = (x + 30.0, y - 4.0, curve);
+        let (end_x, line_y, Curve { colour, dash, .. }) = (x + 30.0, y - 4.0, curve);
         _ = writeln!(
             text,
-            "<path class=\"c{colour} curve{}\" d=\"M{x:.1} {at:.1}H{to:.1}\"/><text x=\"{:.1}\" y=\"{y:.1}\">{}</text>",
+            "<path class=\"c{colour} curve{}\" d=\"M{x:.1} {line_y:.1}H{end_x:.1}\"/><text x=\"{:.1}\" y=\"{y:.1}\">{}</text>",
             dash.class(),
-            to + 8.0,
-            escaped(curve.label)
+            end_x + 8.0,
+            escape_xml(curve.label)
         );
         y += 22.0;
     }
@@ -268,38 +267,38 @@ mod tests {
     }
 
     #[test]
-    fn equal_ratios_are_equal_distances_and_what_is_beyond_lies_at_the_end() {
+    fn time_axis_is_logarithmic_and_clamps_outliers() {
         let plot = plot(&[1]);
         let middle = (LEFT + RIGHT) / 2.0;
         assert!((plot.x(100.0) - middle).abs() < 1e-9);
         assert_eq!((plot.x(1.0), plot.x(9_999.0)), (LEFT, RIGHT));
         assert_eq!((y(0.0), y(100.0)), (BOTTOM, TOP));
-        assert_eq!(plot.named(), [10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1_000.0]);
+        assert_eq!(plot.tick_labels(), [10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1_000.0]);
         let wide = Plot { range_ms: (50.0, 200_000.0), ..plot };
-        assert_eq!(wide.named()[..4], [100.0, 300.0, 1_000.0, 3_000.0]);
+        assert_eq!(wide.tick_labels()[..4], [100.0, 300.0, 1_000.0, 3_000.0]);
     }
 
     #[test]
-    fn the_document_is_xml_with_a_curve_and_its_rings_where_they_belong() {
+    fn svg_is_valid_xml_with_correct_curve_and_ring_positions() {
         let sorted = [20_000_000, 50_000_000, 100_000_000, 400_000_000];
         let text = svg(&plot(&sorted));
         let document = roxmltree::Document::parse(&text).unwrap();
-        let all = |class: &'static str| {
+        let with_class = |class: &'static str| {
             document.descendants().filter(move |node| attribute(node, "class") == class).collect::<Vec<_>>()
         };
-        let rings = all("ring");
+        let rings = with_class("ring");
         assert_eq!(rings.len(), 2, "one for each that was published: {text}");
         assert_eq!((attribute(&rings[0], "cx"), attribute(&rings[0], "cy")), ("387.0", "206.0"));
         assert_eq!((attribute(&rings[1], "cx"), attribute(&rings[1], "cy")), ("710.0", "46.0"));
-        let curve = attribute(&all("curve dashed")[0], "d");
+        let curve = attribute(&with_class("curve dashed")[0], "d");
         assert!(curve.starts_with("M161.2 366.0L161.2 286.0L") && curve.ends_with("L581.5 46.0"), "{curve}");
         assert!(text.contains(">a &lt; b</text>") && text.contains("Times &amp; shares"));
     }
 
     #[test]
-    fn values_that_lie_in_one_place_are_drawn_once_and_the_last_always() {
-        let many: Vec<u64> = (0..10_000).map(|n| 50_000_000 + n).collect();
-        let path = path(&plot(&many), &many);
+    fn curve_path_skips_overlapping_points_but_keeps_the_last() {
+        let samples: Vec<u64> = (0..10_000).map(|n| 50_000_000 + n).collect();
+        let path = curve_path(&plot(&samples), &samples);
         assert!(path.matches('L').count() < 400, "{}", path.len());
         assert!(path.ends_with(" 46.0"), "{path}");
     }

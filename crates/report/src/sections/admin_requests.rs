@@ -1,12 +1,16 @@
-//! What administrators asked for, as lines of text and as JSON. Nothing is written if they asked for nothing.
+//! Formats the outcomes of leadership transfers and membership changes as text and JSON. Nothing is
+//! written if none was requested.
 
-use crate::text::format::grouped;
-use crate::text::styled::{Page, listed};
+use crate::text::format::format_number;
+use crate::text::styled::{StyledText, labeled_list};
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::Summary;
-use whitewater_sim::administered::{Orders, Outcomes};
+use whitewater_sim::admin_requests::{AdminCounts, AdminOutcomes};
 
-/// The transfers of leadership of a scenario in JSON, or its changes of the members.
+#[doc(hidden)]
+pub use crate::compat::admin_requests::*;
+
+/// The outcome counts of a scenario's leadership transfers or membership changes.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct OutcomesJson {
     asked: u64,
@@ -16,39 +20,41 @@ pub(crate) struct OutcomesJson {
 }
 
 impl OutcomesJson {
-    pub(crate) fn of(outcomes: &Outcomes) -> Option<Self> {
-        let Outcomes { asked, done, gave_up, refused } = *outcomes;
+    pub(crate) fn from_outcomes(outcomes: &AdminOutcomes) -> Option<Self> {
+        let AdminOutcomes { asked, done, gave_up, refused } = *outcomes;
         (asked > 0).then_some(Self { asked, done, gave_up, refused })
     }
 
-    pub(crate) fn restored(self) -> Outcomes {
+    pub(crate) fn restore(self) -> AdminOutcomes {
         let Self { asked, done, gave_up, refused } = self;
-        Outcomes { asked, done, gave_up, refused }
+        AdminOutcomes { asked, done, gave_up, refused }
     }
 }
 
-/// What all runs together had of it.
+/// Formats the outcomes of leadership transfers and membership changes, summed over all runs.
 #[must_use]
-pub fn administered(summaries: &[Summary]) -> Page {
-    let mut all = Orders::default();
-    summaries.iter().for_each(|summary| all.merge(&summary.orders));
-    let mut page = line("Leadership transfers: ", &all.transfers);
-    page.append(line("Membership changes: ", &all.changes));
-    page
+pub fn admin_request_totals(summaries: &[Summary]) -> StyledText {
+    let mut totals = AdminCounts::default();
+    summaries.iter().for_each(|summary| totals.merge(&summary.orders));
+    let mut text = outcomes_line("Leadership transfers: ", &totals.transfers);
+    text.append(outcomes_line("Membership changes: ", &totals.changes));
+    text
 }
 
-fn line(what: &'static str, outcomes: &Outcomes) -> Page {
-    let Outcomes { asked, done, gave_up, refused } = *outcomes;
+fn outcomes_line(label: &'static str, outcomes: &AdminOutcomes) -> StyledText {
+    let AdminOutcomes { asked, done, gave_up, refused } = *outcomes;
     // A node that crashes reports no outcome.
-    let open = asked.saturating_sub(done + gave_up + refused);
+    let unanswered = asked.saturating_sub(done + gave_up + refused);
     let counts = [(asked, "requested"), (done, "completed"), (gave_up, "aborted"), (refused, "rejected")];
-    let open = Some((open, "unanswered")).filter(|(count, _)| *count > 0);
+    let unanswered = Some((unanswered, "unanswered")).filter(|(count, _)| *count > 0);
     match asked {
-        0 => Page::new(),
+        0 => StyledText::new(),
         _ => {
-            let told =
-                counts.into_iter().chain(open).map(|(count, what)| format!("{} {what}", grouped(count)));
-            listed(what, told)
+            let parts = counts
+                .into_iter()
+                .chain(unanswered)
+                .map(|(count, label)| format!("{} {label}", format_number(count)));
+            labeled_list(label, parts)
         }
     }
 }
@@ -59,18 +65,20 @@ mod tests {
     use whitewater_campaign::seeds::SeedRange;
 
     #[test]
-    fn transfers_and_changes_are_added_up_and_told_only_if_there_were_any() {
-        let with = |orders| Summary { orders, ..Summary::new(SeedRange::one(1)) };
-        assert_eq!(administered(&[with(Orders::default())]).to_string(), "");
-        let some = Outcomes { asked: 1_000, done: 7, gave_up: 2, refused: 1 };
-        let transfers = Orders { transfers: some, ..Orders::default() };
-        let changes = Orders { changes: some, ..Orders::default() };
-        let lines = administered(&[with(transfers), with(changes), with(transfers)]).to_string();
+    fn admin_request_totals_sum_summaries_and_omit_unused_kinds() {
+        let summary_with = |requests| Summary { orders: requests, ..Summary::new(SeedRange::single(1)) };
+        assert_eq!(admin_request_totals(&[summary_with(AdminCounts::default())]).to_string(), "");
+        let outcomes = AdminOutcomes { asked: 1_000, done: 7, gave_up: 2, refused: 1 };
+        let transfers = AdminCounts { transfers: outcomes, ..AdminCounts::default() };
+        let changes = AdminCounts { changes: outcomes, ..AdminCounts::default() };
+        let lines =
+            admin_request_totals(&[summary_with(transfers), summary_with(changes), summary_with(transfers)])
+                .to_string();
         assert_eq!(
             lines,
             "Leadership transfers: 2,000 requested, 14 completed, 4 aborted, 2 rejected, 1,980 unanswered\n\
              Membership changes: 1,000 requested, 7 completed, 2 aborted, 1 rejected, 990 unanswered\n"
         );
-        assert_eq!(OutcomesJson::of(&some).map(OutcomesJson::restored), Some(some));
+        assert_eq!(OutcomesJson::from_outcomes(&outcomes).map(OutcomesJson::restore), Some(outcomes));
     }
 }

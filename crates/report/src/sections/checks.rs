@@ -1,22 +1,22 @@
-//! The checks that need input from the system under test: which features they belong to, and what to report so that
-//! they run.
+//! The checks that need input from the system under test: the feature that each belongs to, and what
+//! the system must report for it to run.
 
 use whitewater_check::internal::exercised::{Check, Exercised};
 
-/// An optional feature of a Raft.
+/// An optional Raft feature, such as PreVote, and the checks that test it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Feature {
     pub(crate) name: &'static str,
     /// The option that enables it. `None` for leadership transfer, which is requested by an action.
     pub(crate) option: Option<&'static str>,
-    /// The checks without which it does not count as tested.
+    /// The checks that must run for the feature to count as tested.
     pub(crate) checks: &'static [Check],
     /// Further checks, for which a correct system may have no input.
-    pub(crate) extras: &'static [Check],
+    pub(crate) optional_checks: &'static [Check],
 }
 
 const fn feature(name: &'static str, option: &'static str, checks: &'static [Check]) -> Feature {
-    Feature { name, option: Some(option), checks, extras: &[] }
+    Feature { name, option: Some(option), checks, optional_checks: &[] }
 }
 
 /// The features that have checks of their own.
@@ -24,18 +24,21 @@ pub(crate) const FEATURES: [Feature; 8] = [
     feature("snapshots", "snapshot_every", &[Check::Snapshots]),
     feature("snapshot chunks", "snapshot_pieces", &[Check::SnapshotChunks]),
     Feature {
-        extras: &[Check::AcknowledgedChanges],
+        optional_checks: &[Check::AcknowledgedChanges],
         ..feature("membership changes", "members", &[Check::Configurations])
     },
     feature("PreVote", "pre_vote", &[Check::PreVoteRequests, Check::PreVoteGrants]),
     feature("CheckQuorum", "check_quorum", &[Check::StepDown, Check::LeaderStickiness]),
     feature("ReadIndex", "read_index", &[Check::ReadConfirmation]),
-    Feature { extras: &[Check::LeaseExpiry], ..feature("leases", "lease_reads", &[Check::LocalReads]) },
-    Feature { name: "leadership transfer", option: None, checks: &[Check::TimeoutNow], extras: &[] },
+    Feature {
+        optional_checks: &[Check::LeaseExpiry],
+        ..feature("leases", "lease_reads", &[Check::LocalReads])
+    },
+    Feature { name: "leadership transfer", option: None, checks: &[Check::TimeoutNow], optional_checks: &[] },
 ];
 
 /// The checks that apply to every Raft.
-pub(crate) const BASIC: [Check; 4] =
+pub(crate) const BASIC_CHECKS: [Check; 4] =
     [Check::Votes, Check::Acknowledgements, Check::SentCommitIndex, Check::MatchIndex];
 
 /// What a check covers, and the input that it needs.
@@ -72,15 +75,15 @@ fn description(check: Check) -> (&'static str, &'static str) {
 }
 
 /// Says that a check never ran, and what it needs.
-pub(crate) fn not_run(check: Check) -> String {
-    let (what, input) = description(check);
+pub(crate) fn not_run_message(check: Check) -> String {
+    let (subject, input) = description(check);
     // Three properties read the same field of a vote.
     let others = if check == Check::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
-    format!("{what} ({}{others}); this check needs {input}", check.property().name())
+    format!("{subject} ({}{others}); this check needs {input}", check.property().name())
 }
 
-/// One sentence for each check that applies to every Raft, and that these runs gave no input.
+/// Returns one sentence for each check that applies to every Raft but received no input.
 #[must_use]
-pub fn basic_gaps(exercised: Exercised) -> Vec<String> {
-    BASIC.into_iter().filter(|check| !exercised.contains(*check)).map(not_run).collect()
+pub fn unexercised_basic_checks(exercised: Exercised) -> Vec<String> {
+    BASIC_CHECKS.into_iter().filter(|check| !exercised.contains(*check)).map(not_run_message).collect()
 }

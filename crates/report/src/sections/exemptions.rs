@@ -1,8 +1,8 @@
 //! Waivers and known failures as text.
 
 use crate::text::format::printable;
-use crate::text::styled::{Flow, Page, Style};
-use whitewater_campaign::group::Group;
+use crate::text::styled::{Style, StyledText, Wrap};
+use whitewater_campaign::group::FailureGroup;
 use whitewater_check::exemptions::{Cause, Exemptions, Frequency, KnownFailure, Waiver};
 use whitewater_check::property::{Class, Property};
 
@@ -37,21 +37,21 @@ pub(crate) fn waiver_note(Waiver { property, source, reason, .. }: &Waiver) -> S
         Class::Early => "not checked".to_owned(),
         Class::Outcome => format!("{} NOT CHECKED", property.class_label().to_uppercase()),
     };
-    format!("{label} (waived by {source}): {}{}", property.name(), because(reason))
+    format!("{label} (waived by {source}): {}{}", property.name(), reason_suffix(reason))
 }
 
 pub(crate) fn known_note(KnownFailure { cause, source, reason, .. }: &KnownFailure, status: &str) -> String {
-    printable(&format!("known failure {status} (listed by {source}): {cause}{}", because(reason)))
+    printable(&format!("known failure {status} (listed by {source}): {cause}{}", reason_suffix(reason)))
 }
 
-fn because(reason: &str) -> String {
+fn reason_suffix(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!("; reason: {}", printable(reason)) }
 }
 
-/// The option that accepts a violation of `property` and of `others`, as far as a correct Raft can
-/// violate them. `None` if a violation of `property` is always a bug.
+/// Suggests a `--waive` flag for `property` and for those of `others` that a correct Raft may violate
+/// by design. `None` if a violation of `property` is always a bug.
 pub(crate) fn waiver_hint(property: Property, others: impl IntoIterator<Item = Property>) -> Option<String> {
-    let is_suggested = |one: &Property| DIFFER_BY_DESIGN.contains(one);
+    let is_suggested = |candidate: &Property| DIFFER_BY_DESIGN.contains(candidate);
     let others = others.into_iter().filter(|other| *other != property).filter(is_suggested);
     let names: Vec<&str> = [property].into_iter().chain(others).map(Property::name).collect();
     is_suggested(&property).then(|| format!("If by design: --waive {}", names.join(",")))
@@ -61,22 +61,22 @@ pub(crate) fn waiver_hint(property: Property, others: impl IntoIterator<Item = P
 pub(crate) const SLOW_HINT: &str = "If slow by design: raise settle_within in whitewater.toml, or with --set";
 
 /// A hint as a line below a heading.
-pub(crate) fn hint_line(hint: Option<String>) -> Page {
-    let mut page = Page::new();
+pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
+    let mut output = StyledText::new();
     if let Some(hint) = hint {
-        page.plain("  ").flowing(Style::Dim, Flow::Whole, hint).end_line();
+        output.plain("  ").add_with_wrap(Style::Dim, Wrap::Whole, hint).end_line();
     }
-    page
+    output
 }
 
-/// What accepts a group of failures, if a correct Raft can have them.
-pub(crate) fn group_hint(group: &Group, others: impl IntoIterator<Item = Property>) -> Option<String> {
+/// Suggests a waiver or setting for a failure group that a correct Raft could produce by design.
+pub(crate) fn group_hint(group: &FailureGroup, others: impl IntoIterator<Item = Property>) -> Option<String> {
     let is_stall = group.property == Property::Progress && !group.is_unmet_expectation();
     if is_stall { Some(SLOW_HINT.to_owned()) } else { waiver_hint(group.property, others) }
 }
 
-/// The entry of the project file that accepts this cause.
-pub(crate) fn known_failure_entry(cause: &Cause, frequency: Option<Frequency>) -> Page {
+/// Formats the `[[known_failure]]` entry of the project file that accepts this cause.
+pub(crate) fn known_failure_entry(cause: &Cause, frequency: Option<Frequency>) -> StyledText {
     let text = cause.text().replace('\\', "\\\\").replace('"', "\\\"");
     let mut entry = format!(
         "[[known_failure]]\nproperty = \"{}\"\ncause = \"{}\"\nreason = \"not fixed yet\"",
@@ -86,9 +86,11 @@ pub(crate) fn known_failure_entry(cause: &Cause, frequency: Option<Frequency>) -
     entry.extend(
         frequency.map(|Frequency { runs, budget, .. }| format!("\nruns = {runs}\nbudget = {budget}")),
     );
-    let mut page = Page::new();
-    entry.lines().for_each(|line| _ = page.plain("  ").flowing(Style::Dim, Flow::Whole, line).end_line());
-    page
+    let mut output = StyledText::new();
+    entry
+        .lines()
+        .for_each(|line| _ = output.plain("  ").add_with_wrap(Style::Dim, Wrap::Whole, line).end_line());
+    output
 }
 
 #[cfg(test)]
@@ -96,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_waiver_is_suggested_only_where_correct_rafts_differ() {
+    fn waiver_hint_is_given_only_for_design_dependent_invariants() {
         use Property::{Audit, CommitDurability, ElectedByAQuorum, ElectionSafety, OneVoteATerm};
         for property in [ElectedByAQuorum, CommitDurability, OneVoteATerm, Audit, ElectionSafety] {
             assert_eq!(waiver_hint(property, [Property::TermsGoUp]), None, "{property}");

@@ -3,28 +3,32 @@
 //! By default, each violated property has one heading, and only the worst failure is explained.
 
 use crate::sections::exemptions::{group_hint, hint_line};
-use crate::sections::explanation::lines;
-use crate::sections::failure::{Failures, Shown};
+use crate::sections::explanation::explanation_table;
+use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
-    Severity, UNMET, adds_to, detail, fail_line, group_facts, heading, replay, short_heading, worst_last,
+    Severity, UNMET_HEADING, adds_information, detail, fail_line, group_facts, heading, replay_line,
+    short_heading, worst_last,
 };
-use crate::sections::scenario::{Talk, result};
+use crate::sections::scenario::{Verbosity, result};
 use crate::sections::scenario_line::Columns;
-use crate::sections::shrunk::{origin, smaller};
-use crate::sections::totals::determinism;
+use crate::sections::shrunk::{origin, summary_text};
+use crate::sections::totals::determinism_line;
 use crate::subject::{Subject, quoted};
-use crate::text::format::{counted, grouped};
-use crate::text::styled::{Page, Style, listed};
+use crate::text::format::{format_number, pluralize};
+use crate::text::styled::{Style, StyledText, labeled_list};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_campaign::group::Group;
+use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
-use whitewater_sim::verdict::Measured;
+use whitewater_sim::verdict::ExpectationResult;
 
-/// An earlier failure that was replayed.
+#[doc(hidden)]
+pub use crate::compat::failure_groups::*;
+
+/// A failure saved by an earlier campaign, and the result of replaying it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Earlier {
+pub struct RetriedFailure {
     /// The file name of the capsule.
     pub capsule: String,
     /// The path of the capsule.
@@ -32,21 +36,21 @@ pub struct Earlier {
     /// The property that it violated.
     pub property: Property,
     /// The result of the replay.
-    pub fate: Fate,
+    pub fate: RetryResult,
 }
 
-/// The result of replaying an earlier failure.
+/// The result of replaying a saved failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum RetryResult {
     /// It still fails.
     Fails,
-    /// The run no longer shows the failure.
+    /// The failure no longer reproduces.
     Fixed,
-    /// The system refused the run, for this reason.
+    /// The system does not support the run, for the given reason.
     Refused(String),
 }
 
-impl Fate {
+impl RetryResult {
     /// The name of this result.
     #[must_use]
     pub fn name(&self) -> &'static str {
@@ -60,7 +64,7 @@ impl Fate {
 
 /// A run with a step that did not return.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hung {
+pub struct HungRun {
     /// The path of the scenario file.
     pub scenario: String,
     /// The seed.
@@ -71,102 +75,120 @@ pub struct Hung {
 
 /// The part of the report about one scenario.
 #[must_use]
-pub fn entry(subject: &Subject, summary: &Summary, groups: &[Group], columns: Columns, brief: bool) -> Page {
-    let talk = if brief { Talk::Quiet } else { Talk::Normal };
-    let mut page = result(subject, summary, columns, Shown::Nothing, talk);
-    page.append(worst_last(failures(&[(subject, summary)], groups, &[], &BTreeMap::new(), !brief)));
-    page
+pub fn scenario_section(
+    subject: &Subject,
+    summary: &Summary,
+    groups: &[FailureGroup],
+    columns: Columns,
+    quiet: bool,
+) -> StyledText {
+    let verbosity = if quiet { Verbosity::Quiet } else { Verbosity::Normal };
+    let mut output = result(subject, summary, columns, TraceMode::Nothing, verbosity);
+    output.append(worst_last(failure_sections(&[(subject, summary)], groups, &[], &BTreeMap::new(), !quiet)));
+    output
 }
 
 /// The failures of these scenarios. With `verbose`, every group is explained.
-pub(crate) fn failures(
+pub(crate) fn failure_sections(
     results: &[(&Subject, &Summary)],
-    groups: &[Group],
-    saved: &[Earlier],
+    groups: &[FailureGroup],
+    saved: &[RetriedFailure],
     capsule_seeds: &BTreeMap<String, u64>,
     verbose: bool,
-) -> Vec<(Severity, Page)> {
-    let (mut failures, mut all, is_named) = (Vec::new(), Vec::new(), results.len() > 1);
+) -> Vec<(Severity, StyledText)> {
+    let (mut failures, mut candidates, shows_name) = (Vec::new(), Vec::new(), results.len() > 1);
     for &(subject, summary) in results {
-        let own: Vec<&Group> = groups.iter().filter(|group| group.scenario == subject.file).collect();
-        let of = Failures { subject, summary, is_named };
-        failures.extend(of.without_a_run().chain(ungrouped(&of, &own)));
-        all.extend(own.into_iter().map(|group| Example {
+        let scenario_groups: Vec<&FailureGroup> =
+            groups.iter().filter(|group| group.scenario == subject.file).collect();
+        let scenario = ScenarioFailures { subject, summary, shows_name };
+        failures.extend(scenario.cross_run_failures().chain(ungrouped_failures(&scenario, &scenario_groups)));
+        candidates.extend(scenario_groups.into_iter().map(|group| RepresentativeGroup {
             subject,
             group,
             capsule_seed: group.capsule.as_ref().and_then(|path| capsule_seeds.get(path)).copied(),
-            is_named,
+            shows_name,
             similar: Vec::new(),
             also_violated: BTreeSet::new(),
         }));
     }
-    all.sort_by_key(|one| (Reverse(one.severity()), one.group.story.lines.is_empty(), one.steps()));
-    let mut examples: Vec<Example<'_>> = Vec::new();
-    for one in all {
-        match examples.iter_mut().find(|known| !verbose && known.stands_for(one.group)) {
-            Some(known) => known.similar.push(one.group),
-            None => examples.push(one),
+    candidates.sort_by_key(|example| {
+        (Reverse(example.severity()), example.group.story.lines.is_empty(), example.steps())
+    });
+    let mut examples: Vec<RepresentativeGroup<'_>> = Vec::new();
+    for example in candidates {
+        match examples.iter_mut().find(|existing| !verbose && existing.represents(example.group)) {
+            Some(existing) => existing.similar.push(example.group),
+            None => examples.push(example),
         }
     }
     if let Some(worst) = examples.first_mut() {
         let failed = results.iter().filter(|(_, summary)| summary.violated > 0);
         worst.also_violated = failed.flat_map(|(_, summary)| summary.found.keys().copied()).collect();
     }
-    for (rank, one) in examples.iter().enumerate().rev() {
-        let is_brief = rank > 0 && !verbose && !one.group.is_unmet_expectation();
-        failures.push((one.severity(), if is_brief { one.brief() } else { one.explained(saved, verbose) }));
+    for (rank, example) in examples.iter().enumerate().rev() {
+        let is_brief = rank > 0 && !verbose && !example.group.is_unmet_expectation();
+        failures.push((
+            example.severity(),
+            if is_brief { example.summary_text() } else { example.full_text(saved, verbose) },
+        ));
     }
     failures
 }
 
-/// The failures that no group shows, each with its lowest seed.
-fn ungrouped(of: &Failures<'_>, groups: &[&Group]) -> Vec<(Severity, Page)> {
+/// Formats the failures that belong to no group, each with its lowest seed.
+fn ungrouped_failures(
+    scenario: &ScenarioFailures<'_>,
+    groups: &[&FailureGroup],
+) -> Vec<(Severity, StyledText)> {
     let mut failures = Vec::new();
-    for (what, found) in
-        of.summary.missed_by.iter().filter(|(what, _)| !groups.iter().any(|one| one.covers(what)))
+    for (expectation, count) in scenario
+        .summary
+        .missed_by
+        .iter()
+        .filter(|(expectation, _)| !groups.iter().any(|group| group.covers(expectation)))
     {
-        let mut page = fail_line(UNMET, &of.scope(found.runs));
-        page.append(detail(format!("expected: {}", Measured::title_of(what))));
-        page.append(replay(&of.subject.repeat(found.seed, "")));
-        failures.push((Severity::Expectation, page));
+        let mut output = fail_line(UNMET_HEADING, &scenario.scope(count.runs));
+        output.append(detail(format!("expected: {}", ExpectationResult::title_of(expectation))));
+        output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
+        failures.push((Severity::Expectation, output));
     }
-    // A violation has no group if its second run, which writes the capsule, was interrupted or passed.
-    if of.summary.violated > 0 && groups.iter().all(|group| group.property == Property::Progress) {
-        for (property, found) in &of.summary.found {
-            let mut page = fail_line(&heading(*property), &of.scope(found.runs));
-            page.append(replay(&of.subject.repeat(found.seed, "")));
-            failures.push((Severity::of(*property), page));
+    // A violation has no group if its rerun, which writes the capsule, was interrupted or passed.
+    if scenario.summary.violated > 0 && groups.iter().all(|group| group.property == Property::Progress) {
+        for (property, count) in &scenario.summary.found {
+            let mut output = fail_line(&heading(*property), &scenario.scope(count.runs));
+            output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
+            failures.push((Severity::from_property(*property), output));
         }
     }
     failures
 }
 
 /// The seeds that failed, and how many more there are.
-pub(crate) fn failing_seeds(summary: &Summary) -> Page {
-    let more = (summary.violated + summary.unmet).saturating_sub(summary.failing.len() as u64);
-    let more = (more > 0).then(|| format!("and {} more (see --keep-going)", grouped(more)));
-    listed("     failing seeds: ", summary.failing.iter().map(u64::to_string).chain(more))
+pub(crate) fn failing_seeds(summary: &Summary) -> StyledText {
+    let omitted = (summary.violated + summary.unmet).saturating_sub(summary.failing.len() as u64);
+    let omitted = (omitted > 0).then(|| format!("and {} more (see --keep-going)", format_number(omitted)));
+    labeled_list("     failing seeds: ", summary.failing.iter().map(u64::to_string).chain(omitted))
 }
 
-/// A group that is shown, and the larger ones that share its heading.
-struct Example<'a> {
+/// A failure group that is displayed on behalf of the larger groups with the same heading.
+struct RepresentativeGroup<'a> {
     subject: &'a Subject,
-    group: &'a Group,
+    group: &'a FailureGroup,
     /// The seed that found the failure in the group's capsule, if that is known.
     capsule_seed: Option<u64>,
-    similar: Vec<&'a Group>,
+    similar: Vec<&'a FailureGroup>,
     /// For the worst failure, every violated property, so that one suggested waiver covers them all.
     also_violated: BTreeSet<Property>,
     /// Whether the heading names the scenario.
-    is_named: bool,
+    shows_name: bool,
 }
 
-impl Example<'_> {
+impl RepresentativeGroup<'_> {
     fn severity(&self) -> Severity {
         if self.group.is_unmet_expectation() {
             Severity::Expectation
         } else {
-            Severity::of(self.group.property)
+            Severity::from_property(self.group.property)
         }
     }
 
@@ -174,127 +196,141 @@ impl Example<'_> {
         self.group.shrunk.as_ref().map_or(self.group.step, |shrunk| shrunk.to.steps)
     }
 
-    fn stands_for(&self, other: &Group) -> bool {
-        let own = self.group;
-        (own.property, &own.system, &own.bug) == (other.property, &other.system, &other.bug)
-            && !own.is_unmet_expectation()
+    fn represents(&self, other: &FailureGroup) -> bool {
+        let group = self.group;
+        (group.property, &group.system, &group.bug) == (other.property, &other.system, &other.bug)
+            && !group.is_unmet_expectation()
             && !other.is_unmet_expectation()
     }
 
     fn scope(&self) -> String {
         let groups = || self.similar.iter().chain([&self.group]);
-        let runs = counted(groups().map(|group| u128::from(group.runs)).sum::<u128>(), "run");
+        let runs = pluralize(groups().map(|group| u128::from(group.runs)).sum::<u128>(), "run");
         match groups().map(|group| &group.scenario).collect::<BTreeSet<_>>().len() {
-            _ if !self.is_named => runs,
+            _ if !self.shows_name => runs,
             1 => format!("{runs} of {}", self.subject.name),
             scenarios => format!("{runs} of {scenarios} scenarios"),
         }
     }
 
-    /// The command that runs the capsule with this subcommand, or else the seed.
-    fn command(&self, subcommand: &str) -> Page {
-        let open =
+    /// Formats the command that opens the capsule with `subcommand` or, without a capsule, reruns the
+    /// seed.
+    fn command_lines(&self, subcommand: &str) -> StyledText {
+        let capsule_command =
             |capsule: &String| format!("{} {subcommand} {}", self.subject.asked.program, quoted(capsule));
-        let mut page = Page::new();
+        let mut output = StyledText::new();
         if !self.similar.is_empty() {
-            let count = counted(self.similar.len() as u64, "more variant");
-            page.add(Style::Dim, format!("  ({count} of this failure: see -v)")).end_line();
+            let count = pluralize(self.similar.len() as u64, "more variant");
+            output.add(Style::Dim, format!("  ({count} of this failure: see -v)")).end_line();
         }
-        let command =
-            self.group.capsule.as_ref().map_or_else(|| self.subject.repeat(self.group.seed, ""), open);
-        page.append(hint_line(group_hint(self.group, self.also_violated.iter().copied())));
-        page.append(replay(&command));
-        page
+        let command = self
+            .group
+            .capsule
+            .as_ref()
+            .map_or_else(|| self.subject.rerun_command(self.group.seed, ""), capsule_command);
+        output.append(hint_line(group_hint(self.group, self.also_violated.iter().copied())));
+        output.append(replay_line(&command));
+        output
     }
 
-    fn brief(&self) -> Page {
-        let mut page = fail_line(&short_heading(self.group.property), &self.scope());
-        page.append(self.command("why"));
-        page
+    fn summary_text(&self) -> StyledText {
+        let mut output = fail_line(&short_heading(self.group.property), &self.scope());
+        output.append(self.command_lines("why"));
+        output
     }
 
-    fn explained(&self, saved: &[Earlier], verbose: bool) -> Page {
-        let Group { property, trail, seed, capsule, shrunk, story, .. } = self.group;
+    fn full_text(&self, saved: &[RetriedFailure], verbose: bool) -> StyledText {
+        let FailureGroup { property, trail, seed, capsule, shrunk, story: explanation, .. } = self.group;
         let is_violation = !self.group.is_unmet_expectation();
-        let title = if is_violation { heading(*property) } else { UNMET.to_owned() };
-        let mut page = fail_line(&title, &self.scope());
-        let facts =
-            group_facts(self.group).into_iter().filter(|fact| verbose || adds_to(story, *property, fact));
-        facts.for_each(|fact| _ = page.append(detail(fact)));
-        // A smaller capsule from an earlier campaign takes the place of this run.
-        let is_saved = saved.iter().any(|one| one.fate == Fate::Fails && Some(&one.path) == capsule.as_ref());
+        let title = if is_violation { heading(*property) } else { UNMET_HEADING.to_owned() };
+        let mut output = fail_line(&title, &self.scope());
+        let facts = group_facts(self.group)
+            .into_iter()
+            .filter(|fact| verbose || adds_information(explanation, *property, fact));
+        facts.for_each(|fact| _ = output.append(detail(fact)));
+        // A smaller capsule from an earlier campaign may have replaced this run.
+        let is_saved = saved
+            .iter()
+            .any(|failure| failure.fate == RetryResult::Fails && Some(&failure.path) == capsule.as_ref());
         let other_seed = self.capsule_seed.filter(|other| other != seed);
-        page.append(match shrunk.as_ref().map(|shrunk| (shrunk.from.steps.into(), shrunk.to.steps.into())) {
-            None if (is_saved || other_seed.is_some()) && !story.lines.is_empty() => {
-                let origin = match (self.capsule_seed, other_seed) {
-                    (_, Some(other)) => format!("Seed {other}, saved earlier, fails like seed {seed}. "),
-                    (Some(_), None) => format!("Seed {seed}. "),
-                    (None, None) => String::new(),
-                };
-                detail(format!("{origin}Steps of the saved capsule:"))
-            }
-            None if story.lines.is_empty() => {
-                detail(format!("Seed {seed}. Failed at step {}.", grouped(self.group.step)))
-            }
-            steps => origin(*seed, steps, story),
-        });
-        page.append(lines(story));
+        output.append(
+            match shrunk.as_ref().map(|shrunk| (shrunk.from.steps.into(), shrunk.to.steps.into())) {
+                None if (is_saved || other_seed.is_some()) && !explanation.lines.is_empty() => {
+                    let origin = match (self.capsule_seed, other_seed) {
+                        (_, Some(other)) => format!("Seed {other}, saved earlier, fails like seed {seed}. "),
+                        (Some(_), None) => format!("Seed {seed}. "),
+                        (None, None) => String::new(),
+                    };
+                    detail(format!("{origin}Steps of the saved capsule:"))
+                }
+                None if explanation.lines.is_empty() => {
+                    detail(format!("Seed {seed}. Failed at step {}.", format_number(self.group.step)))
+                }
+                steps => origin(*seed, steps, explanation),
+            },
+        );
+        output.append(explanation_table(explanation));
         if verbose && is_violation {
-            shrunk.iter().for_each(|shrunk| _ = page.append(smaller(shrunk, *property)));
-            page.append(listed(
+            shrunk.iter().for_each(|shrunk| _ = output.append(summary_text(shrunk, *property)));
+            output.append(labeled_list(
                 "  Causal trail, latest first: ",
-                trail.iter().map(|word| (*word).to_owned()),
+                trail.iter().map(|event| (*event).to_owned()),
             ));
         }
-        page.append(self.command("replay"));
-        page
+        output.append(self.command_lines("replay"));
+        output
     }
 }
 
-/// The results for earlier failures.
+/// Formats the results of replaying saved failures.
 #[must_use]
-pub fn earlier(program: &str, earlier: &[Earlier]) -> Page {
-    saved_failures(program, earlier, &BTreeMap::new())
+pub fn retried_failures(program: &str, retried_failures: &[RetriedFailure]) -> StyledText {
+    saved_failures(program, retried_failures, &BTreeMap::new())
 }
 
-/// The same with the evidence for each result, by the file name of the capsule.
+/// Formats the results of replaying saved failures, with the `evidence` for each, keyed by capsule
+/// file name.
 #[must_use]
-pub fn saved_failures(program: &str, earlier: &[Earlier], evidence: &BTreeMap<String, String>) -> Page {
-    let mut page = Page::new();
-    for Earlier { capsule, path, fate, .. } in earlier {
-        let (style, sign, result) = match fate {
-            Fate::Fails => (Style::Bad, "FAIL", "still reproduces"),
-            Fate::Fixed => (Style::Good, "PASS", "no longer reproduces"),
-            Fate::Refused(why) => (Style::Notice, "SKIP", why.as_str()),
+pub fn saved_failures(
+    program: &str,
+    retried: &[RetriedFailure],
+    evidence: &BTreeMap<String, String>,
+) -> StyledText {
+    let mut output = StyledText::new();
+    for RetriedFailure { capsule, path, fate, .. } in retried {
+        let (style, label, result) = match fate {
+            RetryResult::Fails => (Style::Bad, "FAIL", "still reproduces"),
+            RetryResult::Fixed => (Style::Good, "PASS", "no longer reproduces"),
+            RetryResult::Refused(reason) => (Style::Notice, "SKIP", reason.as_str()),
         };
         let result = evidence.get(capsule).map_or(result, String::as_str);
-        page.add(style, sign).plain(format!(" saved failure {capsule}: {result}")).end_line();
-        if *fate == Fate::Fails {
-            page.append(replay(&format!("{program} replay {}", quoted(path))));
+        output.add(style, label).plain(format!(" saved failure {capsule}: {result}")).end_line();
+        if *fate == RetryResult::Fails {
+            output.append(replay_line(&format!("{program} replay {}", quoted(path))));
         }
     }
-    page
+    output
 }
 
 /// The runs with a step that did not return.
 #[must_use]
-pub fn hung(program: &str, hung: &[Hung]) -> Page {
-    let mut page = Page::new();
-    for Hung { scenario, seed, file } in hung {
-        page.append(fail_line("system hung", &format!("seed {seed} of {scenario}: a step did not return")));
+pub fn hung(program: &str, hung: &[HungRun]) -> StyledText {
+    let mut output = StyledText::new();
+    for HungRun { scenario, seed, file } in hung {
+        output.append(fail_line("system hung", &format!("seed {seed} of {scenario}: a step did not return")));
         let seed = format!(" --seed {seed}");
-        let again = file.as_ref().map_or((scenario, seed.as_str()), |file| (file, ""));
-        page.append(replay(&format!("{program} run {}{}", quoted(again.0), again.1)));
+        let args = file.as_ref().map_or((scenario, seed.as_str()), |file| (file, ""));
+        output.append(replay_line(&format!("{program} run {}{}", quoted(args.0), args.1)));
     }
-    page
+    output
 }
 
 /// The result of the determinism check on a sample of the runs.
 #[must_use]
-pub fn repeated<'a>(summaries: impl IntoIterator<Item = &'a Summary>) -> Page {
+pub fn determinism_summary<'a>(summaries: impl IntoIterator<Item = &'a Summary>) -> StyledText {
     let count = |(runs, differing): (u64, u64), summary: &Summary| {
         (runs + summary.repeated, differing + summary.differing)
     };
     let (runs, differing) = summaries.into_iter().fold((0, 0), count);
-    determinism(runs, differing)
+    determinism_line(runs, differing)
 }

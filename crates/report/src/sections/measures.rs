@@ -1,26 +1,26 @@
-//! Shows measured values: one line for each measure, and the main numbers of a histogram.
+//! Formats measurements: one line of text per measure, and summary statistics for JSON.
 
-use crate::text::format::counted;
-use crate::text::styled::{Page, Style};
+use crate::text::format::pluralize;
+use crate::text::styled::{Style, StyledText};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_scenario::measure::{Histogram, Measure, Unit};
-use whitewater_sim::expectations::amount;
+use whitewater_sim::expectations::format_measure;
 
-/// The numbers of a measure, in its own unit.
+/// The summary statistics of a measure, with its name and unit.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Quantiles {
+pub(crate) struct MeasureStats {
     pub(crate) measure: String,
     #[serde(skip_deserializing)]
     unit: &'static str,
     #[serde(flatten)]
-    pub(crate) numbers: Numbers,
+    pub(crate) numbers: HistogramStats,
 }
 
-/// The main numbers of a histogram. Without any value, all except `count` are `null`. Only the least and the greatest
-/// value are read back, because the others follow from the buckets.
+/// The summary statistics of a histogram. If it is empty, all except `count` are `null`. Only the min
+/// and max are deserialized, because the others follow from the buckets.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Numbers {
+pub(crate) struct HistogramStats {
     #[serde(skip_deserializing)]
     count: u64,
     pub(crate) least: Option<u64>,
@@ -35,106 +35,106 @@ pub(crate) struct Numbers {
     mean: Option<u64>,
 }
 
-impl Quantiles {
-    fn of(measure: Measure, values: &Histogram) -> Self {
+impl MeasureStats {
+    fn new(measure: Measure, values: &Histogram) -> Self {
         Self {
             measure: measure.name().to_owned(),
             unit: match measure.unit() {
                 Unit::Nanoseconds => "ns",
                 Unit::PerSecond => "per_second",
             },
-            numbers: Numbers::of(values),
+            numbers: HistogramStats::from_histogram(values),
         }
     }
 }
 
-impl Numbers {
-    /// Reads these numbers from a histogram.
-    pub(crate) fn of(values: &Histogram) -> Self {
+impl HistogramStats {
+    pub(crate) fn from_histogram(values: &Histogram) -> Self {
         Self {
             count: values.count(),
-            least: values.least(),
+            least: values.min(),
             p50: values.quantile(50),
             p90: values.quantile(90),
             p99: values.quantile(99),
-            greatest: values.greatest(),
+            greatest: values.max(),
             mean: values.mean(),
         }
     }
 }
 
-/// The numbers of all measures.
-pub(crate) fn quantiles(measures: &BTreeMap<Measure, Histogram>) -> Vec<Quantiles> {
-    measures.iter().map(|(measure, values)| Quantiles::of(*measure, values)).collect()
+/// Returns the summary statistics of all measures.
+pub(crate) fn measure_stats(measures: &BTreeMap<Measure, Histogram>) -> Vec<MeasureStats> {
+    measures.iter().map(|(measure, values)| MeasureStats::new(*measure, values)).collect()
 }
 
 /// All measures as text, one on each line.
-pub(crate) fn lines(measures: &BTreeMap<Measure, Histogram>) -> Page {
+pub(crate) fn measure_lines(measures: &BTreeMap<Measure, Histogram>) -> StyledText {
     let name = |measure: &Measure| measure.to_string();
     let width = measures.keys().map(|measure| name(measure).chars().count()).max().unwrap_or(0);
-    let mut page = Page::new();
+    let mut output = StyledText::new();
     for (measure, values) in measures {
-        page.plain(format!("     {:<width$}", name(measure)));
-        page.append(numbers(*measure, values)).end_line();
+        output.plain(format!("     {:<width$}", name(measure)));
+        output.append(stats_text(*measure, values)).end_line();
     }
-    page
+    output
 }
 
-fn numbers(measure: Measure, values: &Histogram) -> Page {
-    let mut page = Page::new();
+fn stats_text(measure: Measure, values: &Histogram) -> StyledText {
+    let mut output = StyledText::new();
     let quantile = |percent| values.quantile(percent);
     for (label, value) in [
         ("p50", quantile(50)),
         ("p90", quantile(90)),
         ("p99", quantile(99)),
-        ("max", values.greatest()),
+        ("max", values.max()),
         ("mean", values.mean()),
     ] {
         if let Some(value) = value {
-            page.add(Style::Dim, format!("  {label} ")).plain(amount(measure, value));
+            output.add(Style::Dim, format!("  {label} ")).plain(format_measure(measure, value));
         }
     }
     match values.count() {
-        0 => page.plain("  no samples"),
-        count => page.add(Style::Dim, format!("  {}", counted(count, "sample"))),
+        0 => output.plain("  no samples"),
+        count => output.add(Style::Dim, format!("  {}", pluralize(count, "sample"))),
     };
-    page
+    output
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn of(values: impl IntoIterator<Item = u64>) -> Histogram {
+    fn histogram_of(values: impl IntoIterator<Item = u64>) -> Histogram {
         let mut histogram = Histogram::default();
         values.into_iter().for_each(|value| histogram.add(value));
         histogram
     }
 
     #[test]
-    fn each_measure_has_a_line_in_its_unit() {
-        let hundred = (1..=100).map(|n| n * 20_000_000);
+    fn each_measure_is_printed_on_one_line_with_its_unit() {
+        let latencies = (1..=100).map(|n| n * 20_000_000);
         let measures = BTreeMap::from([
-            (Measure::CommitLatency, of(hundred)),
-            (Measure::Throughput, of([98])),
-            (Measure::Unavailability, of([])),
+            (Measure::CommitLatency, histogram_of(latencies)),
+            (Measure::Throughput, histogram_of([98])),
+            (Measure::Unavailability, histogram_of([])),
         ]);
         let expected = "     \
          commit latency  p50 1.006s  p90 1.811s  p99 1.996s  max 2.000s  mean 1.010s  100 samples
      unavailability  no samples
      throughput      p50 98/s  p90 98/s  p99 98/s  max 98/s  mean 98/s  1 sample
 ";
-        assert_eq!(lines(&measures).to_string(), expected);
+        assert_eq!(measure_lines(&measures).to_string(), expected);
     }
 
     #[test]
-    fn without_values_the_numbers_are_null_and_not_zero() {
-        let json = serde_json::to_value(Quantiles::of(Measure::ElectionTime, &of([]))).unwrap();
+    fn empty_histogram_stats_serialize_as_null() {
+        let json = serde_json::to_value(MeasureStats::new(Measure::ElectionTime, &histogram_of([]))).unwrap();
         assert_eq!(
             (json["count"].as_u64(), json["p50"].is_null(), json["mean"].is_null()),
             (Some(0), true, true)
         );
-        let json = serde_json::to_value(Quantiles::of(Measure::ElectionTime, &of([7, 9]))).unwrap();
+        let json =
+            serde_json::to_value(MeasureStats::new(Measure::ElectionTime, &histogram_of([7, 9]))).unwrap();
         assert_eq!(
             (json["least"].as_u64(), json["greatest"].as_u64(), json["mean"].as_u64()),
             (Some(7), Some(9), Some(8))

@@ -1,23 +1,26 @@
-//! Everything that is shown about one scenario: its trace if requested, its line, the measured values, and the
-//! failures.
+//! Formats the report section of one scenario: its trace if requested, its result line, its
+//! measurements and its failures.
 
-use crate::sections::failure::{Shown, blocks, drawn_as};
+use crate::sections::failure::{TraceMode, drawn_values_with_label, failure_sections};
 use crate::sections::measures;
 use crate::sections::scenario_line::{Columns, counters, has_failed};
 use crate::sections::totals::faults;
 use crate::subject::Subject;
-use crate::text::format::{counted, grouped};
-use crate::text::styled::{Page, Style, listed};
-use crate::timeline::text::{LogSource, trace_page};
+use crate::text::format::{format_number, pluralize};
+use crate::text::styled::{Style, StyledText, labeled_list};
+use crate::timeline::trace::{LogSource, styled_trace};
 use std::collections::BTreeMap;
-use whitewater_campaign::summary::{Standing, Summary};
+use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::trace::NodeLog;
-use whitewater_sim::verdict::{Measured, Verdict};
+use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
-/// How much is shown.
+#[doc(hidden)]
+pub use crate::compat::scenario::*;
+
+/// The verbosity of the text output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Talk {
+pub enum Verbosity {
     /// Only failures.
     Quiet,
     /// Also a line for each scenario.
@@ -29,10 +32,10 @@ pub enum Talk {
     Verbose,
 }
 
-impl Talk {
+impl Verbosity {
     /// The level for the flags `--quiet` and `--verbose`, and this number of scenarios.
     #[must_use]
-    pub fn of(quiet: bool, verbose: bool, scenarios: usize) -> Self {
+    pub fn from_flags(quiet: bool, verbose: bool, scenarios: usize) -> Self {
         match (quiet, verbose, scenarios) {
             (true, _, _) => Self::Quiet,
             (false, true, _) => Self::Verbose,
@@ -42,18 +45,30 @@ impl Talk {
     }
 }
 
-/// Everything about a scenario, as far as `shown` and `talk` allow.
+/// Formats the whole report section of a scenario, as `trace_mode` and `verbosity` specify.
 #[must_use]
-pub fn entry(subject: &Subject, summary: &Summary, columns: Columns, shown: Shown, talk: Talk) -> Page {
-    let mut page = result(subject, summary, columns, shown, talk);
-    page.append(blocks(subject, summary, shown));
-    page
+pub fn scenario_section(
+    subject: &Subject,
+    summary: &Summary,
+    columns: Columns,
+    trace_mode: TraceMode,
+    verbosity: Verbosity,
+) -> StyledText {
+    let mut output = result(subject, summary, columns, trace_mode, verbosity);
+    output.append(failure_sections(subject, summary, trace_mode));
+    output
 }
 
-/// Like [`entry`], without the failures.
+/// Like [`scenario_section`], without the failures.
 #[must_use]
-pub fn result(subject: &Subject, summary: &Summary, columns: Columns, shown: Shown, talk: Talk) -> Page {
-    result_with_logs(subject, summary, columns, shown, talk, &|_, _| NodeLog::default())
+pub fn result(
+    subject: &Subject,
+    summary: &Summary,
+    columns: Columns,
+    trace_mode: TraceMode,
+    verbosity: Verbosity,
+) -> StyledText {
+    result_with_logs(subject, summary, columns, trace_mode, verbosity, &|_, _| NodeLog::default())
 }
 
 /// Like [`result`], with the nodes' log lines in the trace.
@@ -62,76 +77,81 @@ pub fn result_with_logs(
     subject: &Subject,
     summary: &Summary,
     columns: Columns,
-    shown: Shown,
-    talk: Talk,
+    trace_mode: TraceMode,
+    verbosity: Verbosity,
     logs: LogSource<'_>,
-) -> Page {
-    let mut page = Page::new();
-    if let (Standing::Held, Some(verdict)) = (summary.judged(&subject.scenario).standing(), &summary.only) {
-        page.append(trace(subject, verdict, shown, logs));
+) -> StyledText {
+    let mut output = StyledText::new();
+    if let (ScenarioStatus::Held, Some(verdict)) =
+        (summary.evaluate(&subject.scenario).status(), &summary.only)
+    {
+        output.append(trace(subject, verdict, trace_mode, logs));
     }
-    let has_line = match talk {
-        Talk::Quiet => summary.standing() == Standing::Refused,
-        Talk::Alone => !has_failed(subject, summary),
-        Talk::Normal | Talk::Verbose => true,
+    let has_line = match verbosity {
+        Verbosity::Quiet => summary.status() == ScenarioStatus::Refused,
+        Verbosity::Alone => !has_failed(subject, summary),
+        Verbosity::Normal | Verbosity::Verbose => true,
     };
     if has_line {
-        page.append(columns.line(subject, summary));
+        output.append(columns.line(subject, summary));
     }
-    if talk == Talk::Verbose && summary.totals.runs > 0 {
-        page.append(counters(summary)).append(faults("     faults: ", &summary.totals));
-        page.append(measures::lines(&summary.measures));
+    if verbosity == Verbosity::Verbose && summary.totals.runs > 0 {
+        output.append(counters(summary)).append(faults("     faults: ", &summary.totals));
+        output.append(measures::measure_lines(&summary.measures));
         // A failure shows its own drawn values.
-        let only = summary.only.iter().filter(|_| summary.violation.is_none() && summary.missed.is_none());
-        only.for_each(|verdict| _ = page.append(drawn_as("     drawn values: ", verdict)));
-        page.append(expected(subject, summary));
+        let passed_run =
+            summary.only.iter().filter(|_| summary.violation.is_none() && summary.missed.is_none());
+        passed_run
+            .for_each(|verdict| _ = output.append(drawn_values_with_label("     drawn values: ", verdict)));
+        output.append(expectation_lines(subject, summary));
     }
-    page
+    output
 }
 
 /// The trace of a run that passed.
-fn trace(subject: &Subject, verdict: &Verdict, shown: Shown, logs: LogSource<'_>) -> Page {
-    match shown {
-        Shown::All(form) => {
-            trace_page(&verdict.trace, &subject.timeline(verdict.seed), &logs(subject, verdict), form, "").1
+fn trace(subject: &Subject, verdict: &Verdict, trace_mode: TraceMode, logs: LogSource<'_>) -> StyledText {
+    match trace_mode {
+        TraceMode::All(style) => {
+            styled_trace(&verdict.trace, &subject.timeline(verdict.seed), &logs(subject, verdict), style, "")
+                .1
         }
-        Shown::LastLines | Shown::Story | Shown::Nothing => Page::new(),
+        TraceMode::LastLines | TraceMode::Story | TraceMode::Nothing => StyledText::new(),
     }
 }
 
-fn label(what: &str) -> String {
+fn expectation_label(expectation: &str) -> String {
     // A verdict lists an omitted probe among its expectations, although no scenario expects one.
-    let verb = if ExpectationKind::of(what) == ExpectationKind::ProbeOmitted { "" } else { "expect " };
-    format!("{verb}{}", Measured::title_of(what))
+    let verb = if ExpectationKind::of(expectation) == ExpectationKind::ProbeOmitted { "" } else { "expect " };
+    format!("{verb}{}", ExpectationResult::title_of(expectation))
 }
 
 /// The expectations with their results, the properties that could not be observed or are waived, and the digest.
-fn expected(subject: &Subject, summary: &Summary) -> Page {
-    let mut page = Page::new();
-    let mut line = |text: String| _ = page.plain(format!("     {text}")).end_line();
-    let bounds: BTreeMap<usize, Measured> = summary.bounded().collect();
+fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
+    let mut output = StyledText::new();
+    let mut line = |text: String| _ = output.plain(format!("     {text}")).end_line();
+    let bounds: BTreeMap<usize, ExpectationResult> = summary.bound_results().collect();
     match &summary.only {
-        Some(verdict) => verdict.expected.iter().enumerate().for_each(|(place, expected)| {
-            let alone =
-                !expected.over_seeds || bounds.contains_key(&place) || subject.scenario.judges_single_run();
-            let remark = if alone { "" } else { " (needs more seeds)" };
-            line(format!("{}: {}{remark}", label(&expected.what), expected.measured));
+        Some(verdict) => verdict.expected.iter().enumerate().for_each(|(index, expected)| {
+            let is_decidable =
+                !expected.over_seeds || bounds.contains_key(&index) || subject.scenario.single_run_can_fail();
+            let suffix = if is_decidable { "" } else { " (needs more seeds)" };
+            line(format!("{}: {}{suffix}", expectation_label(&expected.what), expected.measured));
         }),
-        None => summary.expectations.iter().for_each(|((place, what), fared)| match bounds.get(place) {
-            Some(bound) => line(format!("expect {what}: {}", bound.measured)),
-            None if ExpectationKind::of(what) == ExpectationKind::ProbeOmitted => {
-                line(format!("{} in {}", label(what), counted(fared.met, "run")));
+        None => summary.expectations.iter().for_each(|((index, name), counts)| match bounds.get(index) {
+            Some(bound) => line(format!("expect {name}: {}", bound.measured)),
+            None if ExpectationKind::of(name) == ExpectationKind::ProbeOmitted => {
+                line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
             }
             None => {
-                let (met, all) = (grouped(fared.met), grouped(fared.met + fared.unmet));
-                line(format!("{}: met in {met} of {all}", label(what)));
+                let (met, total) = (format_number(counts.met), format_number(counts.met + counts.unmet));
+                line(format!("{}: met in {met} of {total}", expectation_label(name)));
             }
         }),
     }
     for (label, properties) in [("not observed", &summary.not_observed), ("waived", &summary.waived)] {
         let titles = properties.iter().map(|property| property.name().to_owned());
-        page.append(listed(&format!("     {label}: "), titles));
+        output.append(labeled_list(&format!("     {label}: "), titles));
     }
-    page.add(Style::Dim, format!("     digest {:#018x}", summary.digest)).end_line();
-    page
+    output.add(Style::Dim, format!("     digest {:#018x}", summary.digest)).end_line();
+    output
 }

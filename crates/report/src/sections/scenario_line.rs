@@ -1,10 +1,10 @@
 //! The line of a scenario in a report: its result, its name and its seeds.
 
 use crate::subject::Subject;
-use crate::text::format::{counted, grouped, padded};
-use crate::text::styled::{Flow, Page, Style, listed};
+use crate::text::format::{format_number, pad_to_width, pluralize};
+use crate::text::styled::{Style, StyledText, Wrap, labeled_list};
 use unicode_width::UnicodeWidthStr;
-use whitewater_campaign::summary::{Standing, Summary};
+use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::markers::Marker;
 use whitewater_scenario::plan::Expect;
 
@@ -27,99 +27,103 @@ impl Columns {
 
     /// The line of a scenario.
     #[must_use]
-    pub fn line(self, subject: &Subject, summary: &Summary) -> Page {
-        let (style, sign) = sign(summary.judged(&subject.scenario).standing());
-        let mut page = Page::new();
-        page.add(style, sign).plain(" ").plain(padded(&subject.name, self.name));
-        if let (Some(why), Standing::Refused) = (&summary.refused, summary.standing()) {
-            page.plain("  ").add(Style::Notice, why).end_line();
-            return page;
+    pub fn line(self, subject: &Subject, summary: &Summary) -> StyledText {
+        let (style, label) = status_label(summary.evaluate(&subject.scenario).status());
+        let mut output = StyledText::new();
+        output.add(style, label).plain(" ").plain(pad_to_width(&subject.name, self.name));
+        if let (Some(reason), ScenarioStatus::Refused) = (&summary.refused, summary.status()) {
+            output.plain("  ").add(Style::Notice, reason).end_line();
+            return output;
         }
-        page.plain(format!("  {}", subject.seeds()));
-        if let Some((style, remark)) = remark(subject, summary) {
-            let flow = if style == Style::Good { Flow::Spare } else { Flow::Words };
-            page.plain(" ".repeat(self.seeds.saturating_sub(subject.seeds().width())));
-            page.flowing(style, flow, format!("  {remark}"));
+        output.plain(format!("  {}", subject.seeds()));
+        if let Some((style, note)) = status_note(subject, summary) {
+            let flow = if style == Style::Good { Wrap::Spare } else { Wrap::Words };
+            output.plain(" ".repeat(self.seeds.saturating_sub(subject.seeds().width())));
+            output.add_with_wrap(style, flow, format!("  {note}"));
         }
-        page.end_line();
-        page
+        output.end_line();
+        output
     }
 }
 
-/// The size of a scenario's runs.
-pub(crate) fn counters(summary: &Summary) -> Page {
+/// Lists the totals of a scenario's runs: nodes, steps, leaders, faults and client commands.
+pub(crate) fn counters(summary: &Summary) -> StyledText {
     let totals = &summary.totals;
     let counts = [
-        nodes(summary.nodes),
-        counted(totals.steps, "step"),
-        counted(totals.markers.count(Marker::LeaderElected), "leader"),
-        counted(totals.faults, "fault"),
-        counted(totals.commits, "client command"),
+        node_count(summary.nodes),
+        pluralize(totals.steps, "step"),
+        pluralize(totals.markers.count(Marker::LeaderElected), "leader"),
+        pluralize(totals.faults, "fault"),
+        pluralize(totals.commits, "client command"),
     ];
-    listed("     ", counts.into_iter().filter(|_| totals.runs > 0))
+    labeled_list("     ", counts.into_iter().filter(|_| totals.runs > 0))
 }
 
 /// The label at the start of the line.
-pub(crate) fn sign(standing: Standing) -> (Style, &'static str) {
+pub(crate) fn status_label(standing: ScenarioStatus) -> (Style, &'static str) {
     match standing {
-        Standing::Held => (Style::Good, "PASS"),
-        Standing::Unmet | Standing::Violated | Standing::Differs => (Style::Bad, "FAIL"),
-        Standing::Refused => (Style::Notice, "SKIP"),
-        Standing::Unfinished => (Style::Notice, "PART"),
+        ScenarioStatus::Held => (Style::Good, "PASS"),
+        ScenarioStatus::Unmet | ScenarioStatus::Violated | ScenarioStatus::Differs => (Style::Bad, "FAIL"),
+        ScenarioStatus::Refused => (Style::Notice, "SKIP"),
+        ScenarioStatus::Unfinished => (Style::Notice, "PART"),
     }
 }
 
 /// Returns true if a scenario failed.
 pub(crate) fn has_failed(subject: &Subject, summary: &Summary) -> bool {
     matches!(
-        summary.judged(&subject.scenario).standing(),
-        Standing::Unmet | Standing::Violated | Standing::Differs
+        summary.evaluate(&subject.scenario).status(),
+        ScenarioStatus::Unmet | ScenarioStatus::Violated | ScenarioStatus::Differs
     )
 }
 
-fn nodes((fewest, most): (u8, u8)) -> String {
-    match fewest == most {
-        true => counted(fewest, "node"),
-        // No run is done.
-        false if fewest > most => counted(0_u8, "node"),
-        false => format!("{fewest}-{most} nodes"),
+fn node_count((min, max): (u8, u8)) -> String {
+    match min == max {
+        true => pluralize(min, "node"),
+        // No run has finished, so the range is empty.
+        false if min > max => pluralize(0_u8, "node"),
+        false => format!("{min}-{max} nodes"),
     }
 }
 
-/// A remark about a scenario that did not simply pass.
-fn remark(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
-    let of_runs = |count: u64, what: &str| match summary.wanted {
-        1 => what.to_owned(),
-        _ => format!("{what} in {} of {}", grouped(count), counted(summary.totals.runs, "run")),
+/// Returns a note for the result line, unless the scenario passed without qualification.
+fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
+    let with_run_count = |count: u64, text: &str| match summary.wanted {
+        1 => text.to_owned(),
+        _ => format!("{text} in {} of {}", format_number(count), pluralize(summary.totals.runs, "run")),
     };
-    match summary.judged(&subject.scenario).standing() {
-        Standing::Violated => Some((Style::Bad, of_runs(summary.violated + summary.unmet, "failed"))),
-        Standing::Differs => Some((Style::Bad, of_runs(summary.differing, "nondeterministic"))),
-        Standing::Unmet if summary.unmet > 0 => Some((Style::Bad, of_runs(summary.unmet, "failed"))),
-        Standing::Unmet => Some((Style::Bad, "expectation over all seeds not met".to_owned())),
-        Standing::Unfinished => {
-            let (done, wanted) = (grouped(summary.totals.runs), counted(summary.wanted, "run"));
-            Some((Style::Notice, format!("{done} of {wanted} finished")))
+    match summary.evaluate(&subject.scenario).status() {
+        ScenarioStatus::Violated => {
+            Some((Style::Bad, with_run_count(summary.violated + summary.unmet, "failed")))
         }
-        Standing::Held if summary.totals.impossible > 0 => {
-            let excuse = summary
+        ScenarioStatus::Differs => Some((Style::Bad, with_run_count(summary.differing, "nondeterministic"))),
+        ScenarioStatus::Unmet if summary.unmet > 0 => {
+            Some((Style::Bad, with_run_count(summary.unmet, "failed")))
+        }
+        ScenarioStatus::Unmet => Some((Style::Bad, "expectation over all seeds not met".to_owned())),
+        ScenarioStatus::Unfinished => {
+            let (done, planned) = (format_number(summary.totals.runs), pluralize(summary.wanted, "run"));
+            Some((Style::Notice, format!("{done} of {planned} finished")))
+        }
+        ScenarioStatus::Held if summary.totals.impossible > 0 => {
+            let reason = summary
                 .only
                 .as_ref()
-                .and_then(|verdict| verdict.excuse())
+                .and_then(|verdict| verdict.liveness_skip_reason())
                 .unwrap_or("liveness check skipped");
-            Some((Style::Notice, of_runs(summary.totals.impossible, excuse)))
+            Some((Style::Notice, with_run_count(summary.totals.impossible, reason)))
         }
-        Standing::Held if summary.omitted_probes() > 0 => {
+        ScenarioStatus::Held if summary.omitted_probes() > 0 => {
             let unfinished = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
-            let what =
-                unfinished.map_or("liveness probe omitted".to_owned(), |what| format!("not probed: {what}"));
-            Some((Style::Notice, of_runs(summary.omitted_probes(), &what)))
+            let text = unfinished
+                .map_or("liveness probe omitted".to_owned(), |reason| format!("not probed: {reason}"));
+            Some((Style::Notice, with_run_count(summary.omitted_probes(), &text)))
         }
-        Standing::Held if summary.wanted < subject.seeds.count() => {
-            Some((Style::Notice, format!("{} of these seeds ran", grouped(summary.totals.runs))))
+        ScenarioStatus::Held if summary.wanted < subject.seeds.count() => {
+            Some((Style::Notice, format!("{} of these seeds ran", format_number(summary.totals.runs))))
         }
-        Standing::Held => expected_violation(subject).map(|text| (Style::Good, text)),
-        Standing::Refused => None,
+        ScenarioStatus::Held => expected_violation(subject).map(|text| (Style::Good, text)),
+        ScenarioStatus::Refused => None,
     }
 }
 

@@ -1,15 +1,18 @@
-//! Numbers, lists and texts from files, prepared for people.
+//! Formats numbers, and sanitizes or escapes untrusted text for display.
 
 use unicode_width::UnicodeWidthStr;
-use whitewater_scenario::scenario::steers;
+use whitewater_scenario::scenario::is_terminal_control;
+
+#[doc(hidden)]
+pub use crate::compat::format::*;
 
 /// A number with commas between thousands, such as `18,904`.
 #[must_use]
-pub fn grouped(number: impl Into<u128>) -> String {
+pub fn format_number(number: impl Into<u128>) -> String {
     let digits = number.into().to_string();
     let mut text = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (i, digit) in digits.chars().enumerate() {
+        if i > 0 && (digits.len() - i).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
@@ -19,36 +22,36 @@ pub fn grouped(number: impl Into<u128>) -> String {
 
 /// A number with its noun, such as `1 leader` or `3 leaders`.
 #[must_use]
-pub fn counted(number: impl Into<u128>, noun: &str) -> String {
+pub fn pluralize(number: impl Into<u128>, noun: &str) -> String {
     let number = number.into();
-    format!("{} {noun}{}", grouped(number), if number == 1 { "" } else { "s" })
+    format!("{} {noun}{}", format_number(number), if number == 1 { "" } else { "s" })
 }
 
 /// Replaces control characters and line breaks in a text from a file by spaces.
 #[must_use]
 pub fn printable(text: &str) -> String {
-    text.chars().map(|c| if steers(c) { ' ' } else { c }).collect()
+    text.chars().map(|c| if is_terminal_control(c) { ' ' } else { c }).collect()
 }
 
 /// Replaces control characters in a text, but keeps its line breaks. A tab becomes four spaces.
 #[must_use]
-pub fn tame(text: impl Into<String>) -> String {
+pub fn sanitize(text: impl Into<String>) -> String {
     let text = text.into();
-    let wild = |c: char| c != '\n' && steers(c);
-    if !text.contains(wild) {
+    let is_unsafe = |c: char| c != '\n' && is_terminal_control(c);
+    if !text.contains(is_unsafe) {
         return text;
     }
     // Stack traces are indented with tabs, and end their lines with CR LF on Windows.
-    text.trim_end_matches('\r').replace("\r\n", "\n").replace('\t', "    ").replace(wild, "\u{fffd}")
+    text.trim_end_matches('\r').replace("\r\n", "\n").replace('\t', "    ").replace(is_unsafe, "\u{fffd}")
 }
 
 /// Appends spaces until the text fills `width` terminal columns. `format!` would count characters instead.
-pub(crate) fn padded(text: &str, width: usize) -> String {
+pub(crate) fn pad_to_width(text: &str, width: usize) -> String {
     text.to_owned() + &" ".repeat(width.saturating_sub(text.width()))
 }
 
 /// Escapes text for an attribute or element of XML or HTML. Characters that XML forbids become U+FFFD.
-pub(crate) fn escaped(text: &str) -> String {
+pub(crate) fn escape_xml(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
@@ -70,7 +73,7 @@ pub(crate) fn escaped(text: &str) -> String {
 /// The first sentence of a text from a file.
 pub(crate) fn first_sentence(text: &str) -> String {
     let text = printable(text);
-    let end = text.find(". ").map_or(text.len(), |stop| stop + 1);
+    let end = text.find(". ").map_or(text.len(), |period| period + 1);
     text[..end].to_owned()
 }
 
@@ -81,41 +84,44 @@ mod tests {
     #[test]
     fn padding_counts_terminal_columns() {
         assert_eq!(
-            ["日本", "e\u{301}", "longer"].map(|text| padded(text, 5)),
+            ["日本", "e\u{301}", "longer"].map(|text| pad_to_width(text, 5)),
             ["日本 ", "e\u{301}    ", "longer"]
         );
     }
 
     #[test]
     fn escaped_text_survives_an_xml_parser() {
-        let xml = format!("<a b='{}'/>", escaped("<&'\"\n\r\t\0\u{ffff}"));
+        let xml = format!("<a b='{}'/>", escape_xml("<&'\"\n\r\t\0\u{ffff}"));
         let document = roxmltree::Document::parse(&xml).unwrap();
         assert_eq!(document.root_element().attribute("b"), Some("<&'\"\n\r\t\u{fffd}\u{fffd}"));
     }
 
     #[test]
-    fn numbers_have_their_thousands_apart() {
-        let texts = [0_u64, 7, 999, 1_000, 18_904, 1_234_567].map(grouped);
+    fn numbers_get_thousands_separators_and_plurals() {
+        let texts = [0_u64, 7, 999, 1_000, 18_904, 1_234_567].map(format_number);
         assert_eq!(texts, ["0", "7", "999", "1,000", "18,904", "1,234,567"]);
-        assert_eq!(grouped(1_u128 << 64), "18,446,744,073,709,551,616");
-        assert_eq!([0_u8, 1, 2].map(|n| counted(n, "leader")), ["0 leaders", "1 leader", "2 leaders"]);
+        assert_eq!(format_number(1_u128 << 64), "18,446,744,073,709,551,616");
+        assert_eq!([0_u8, 1, 2].map(|n| pluralize(n, "leader")), ["0 leaders", "1 leader", "2 leaders"]);
     }
 
     #[test]
-    fn texts_of_files_do_not_steer_the_terminal() {
+    fn control_characters_are_blanked_and_first_sentence_is_found() {
         assert_eq!(printable("a\u{1b}[31m\nb"), "a [31m b");
         assert_eq!(first_sentence("One falls. Two stand."), "One falls.");
         assert_eq!(first_sentence("No stop 1.5 s"), "No stop 1.5 s");
     }
 
     #[test]
-    fn the_white_space_of_a_stack_trace_is_kept() {
-        assert_eq!(tame("boom\r\n\tat A.b\r"), "boom\n    at A.b");
-        assert_eq!(tame("FAIL\rPASS\u{1b}"), "FAIL\u{fffd}PASS\u{fffd}");
+    fn sanitize_keeps_line_breaks_and_expands_tabs() {
+        assert_eq!(sanitize("boom\r\n\tat A.b\r"), "boom\n    at A.b");
+        assert_eq!(sanitize("FAIL\rPASS\u{1b}"), "FAIL\u{fffd}PASS\u{fffd}");
     }
 
     #[test]
-    fn markup_in_texts_is_shown() {
-        assert_eq!(escaped("</script><img onerror='\"&"), "&lt;/script&gt;&lt;img onerror=&#39;&quot;&amp;");
+    fn escape_xml_escapes_html_markup() {
+        assert_eq!(
+            escape_xml("</script><img onerror='\"&"),
+            "&lt;/script&gt;&lt;img onerror=&#39;&quot;&amp;"
+        );
     }
 }

@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_aligned_and_a_pipe_does_not_end_a_cell() {
+    fn table_aligns_columns_and_escapes_pipes() {
         let table = header([("a", Align::Left), ("b", Align::Right)]) + &row(["`x|y`", "1"]);
         assert_eq!(table, "| a | b |\n|---|--:|\n| `x\\|y` | 1 |\n");
     }

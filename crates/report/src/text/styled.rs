@@ -1,22 +1,25 @@
 //! Text with styles. The command decides about colours and line lengths when it prints the text.
 
-use crate::text::format::tame;
+use crate::text::format::sanitize;
 use std::fmt;
 use unicode_width::UnicodeWidthStr;
 
-/// The largest width of a line in a list, in characters.
-const WIDTH: usize = 108;
+#[doc(hidden)]
+pub use crate::compat::styled::*;
 
-/// The meaning of a piece of text, from which its look follows.
+/// The maximum line width of a list, in characters.
+const MAX_LIST_WIDTH: usize = 108;
+
+/// The semantic style of a text span, which determines its colour and weight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     /// Normal text.
     Plain,
-    /// Something went well.
+    /// A success.
     Good,
-    /// Something went wrong.
+    /// A failure or an error.
     Bad,
-    /// Something that needs attention.
+    /// A warning or a note.
     Notice,
     /// Less important than the rest of the text.
     Dim,
@@ -24,27 +27,27 @@ pub enum Style {
     Strong,
 }
 
-/// What to do with a piece of text if its line is too long for the terminal.
+/// How a text span is wrapped if its line is too long for the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flow {
+pub enum Wrap {
     /// Break it between words.
     Words,
     /// Keep it on one line, so that it can be copied.
     Whole,
-    /// Shorten it or leave it out.
+    /// Optional text: truncate or omit it.
     Spare,
     /// A line break with indentation, which becomes a space if there is room.
     Soft,
 }
 
-/// Text in several styles.
+/// Text made of styled spans.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Page {
-    spans: Vec<(Style, Flow, String)>,
+pub struct StyledText {
+    spans: Vec<(Style, Wrap, String)>,
 }
 
-impl Page {
-    /// An empty page.
+impl StyledText {
+    /// Creates an empty text.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -53,12 +56,12 @@ impl Page {
     /// Adds text in a style. Control characters in the text are replaced, so that a file name cannot control the
     /// terminal.
     pub fn add(&mut self, style: Style, text: impl Into<String>) -> &mut Self {
-        self.flowing(style, Flow::Words, text)
+        self.add_with_wrap(style, Wrap::Words, text)
     }
 
-    /// Like [`Page::add`], with a rule for lines that are too long.
-    pub fn flowing(&mut self, style: Style, flow: Flow, text: impl Into<String>) -> &mut Self {
-        self.spans.push((style, flow, tame(text)));
+    /// Like [`StyledText::add`], with an explicit wrapping mode.
+    pub fn add_with_wrap(&mut self, style: Style, wrap: Wrap, text: impl Into<String>) -> &mut Self {
+        self.spans.push((style, wrap, sanitize(text)));
         self
     }
 
@@ -72,20 +75,20 @@ impl Page {
         self.plain("\n")
     }
 
-    /// Adds another page.
+    /// Appends another styled text.
     pub fn append(&mut self, other: Self) -> &mut Self {
         self.spans.extend(other.spans);
         self
     }
 
-    /// The pieces of text with their styles, in order.
+    /// Returns the spans with their styles, in order.
     pub fn spans(&self) -> impl Iterator<Item = (Style, &str)> {
-        self.pieces().map(|(style, _, text)| (style, text))
+        self.spans_with_wrap().map(|(style, _, text)| (style, text))
     }
 
-    /// The pieces of text with their styles and their rules for long lines, in order.
-    pub fn pieces(&self) -> impl Iterator<Item = (Style, Flow, &str)> {
-        self.spans.iter().map(|(style, flow, text)| (*style, *flow, text.as_str()))
+    /// Returns the spans with their styles and wrapping modes, in order.
+    pub fn spans_with_wrap(&self) -> impl Iterator<Item = (Style, Wrap, &str)> {
+        self.spans.iter().map(|(style, wrap, text)| (*style, *wrap, text.as_str()))
     }
 
     /// Returns true if there is no text.
@@ -95,42 +98,42 @@ impl Page {
     }
 }
 
-impl fmt::Display for Page {
+impl fmt::Display for StyledText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.spans().try_for_each(|(_, text)| f.write_str(text))
     }
 }
 
 /// Items after a label, separated by commas, on as many lines as needed.
-pub(crate) fn listed(label: &str, items: impl IntoIterator<Item = String>) -> Page {
-    let mut page = Page::new();
-    let mut room = 0;
-    let mut first = true;
+pub(crate) fn labeled_list(label: &str, items: impl IntoIterator<Item = String>) -> StyledText {
+    let mut text = StyledText::new();
+    let mut remaining = 0;
+    let mut is_first = true;
     for item in items {
-        if first {
-            page.add(Style::Dim, label);
-            room = WIDTH.saturating_sub(label.width());
+        if is_first {
+            text.add(Style::Dim, label);
+            remaining = MAX_LIST_WIDTH.saturating_sub(label.width());
         } else {
-            page.plain(",");
-            if item.width() + 2 > room {
+            text.plain(",");
+            if item.width() + 2 > remaining {
                 let indent = " ".repeat(label.width());
-                page.flowing(Style::Plain, Flow::Soft, format!("\n{indent}"));
-                room = WIDTH.saturating_sub(label.width());
+                text.add_with_wrap(Style::Plain, Wrap::Soft, format!("\n{indent}"));
+                remaining = MAX_LIST_WIDTH.saturating_sub(label.width());
             } else {
-                page.plain(" ");
-                room -= 2;
+                text.plain(" ");
+                remaining -= 2;
             }
         }
-        room = room.saturating_sub(item.width());
-        // An item that is a list itself may be broken like any text.
-        let flow = if item.contains(", ") { Flow::Words } else { Flow::Whole };
-        page.flowing(Style::Plain, flow, item);
-        first = false;
+        remaining = remaining.saturating_sub(item.width());
+        // An item that is itself a list may wrap between words.
+        let wrap = if item.contains(", ") { Wrap::Words } else { Wrap::Whole };
+        text.add_with_wrap(Style::Plain, wrap, item);
+        is_first = false;
     }
-    if !first {
-        page.end_line();
+    if !is_first {
+        text.end_line();
     }
-    page
+    text
 }
 
 #[cfg(test)]
@@ -138,14 +141,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_lists_go_on_below_their_first_item() {
-        assert_eq!(listed("seen  ", Vec::new()).to_string(), "");
-        assert_eq!(listed("seen  ", ["a 1".to_owned(), "b 2".to_owned()]).to_string(), "seen  a 1, b 2\n");
-        let text = listed("seen  ", (0..40).map(|n| format!("marker {n}"))).to_string();
+    fn long_list_wraps_with_hanging_indent() {
+        assert_eq!(labeled_list("seen  ", Vec::new()).to_string(), "");
+        assert_eq!(
+            labeled_list("seen  ", ["a 1".to_owned(), "b 2".to_owned()]).to_string(),
+            "seen  a 1, b 2\n"
+        );
+        let text = labeled_list("seen  ", (0..40).map(|n| format!("marker {n}"))).to_string();
         assert!(
             text.lines().count() > 1 && text.lines().skip(1).all(|line| line.starts_with("      marker"))
         );
-        assert!(text.lines().all(|line| line.len() <= WIDTH + 1));
+        assert!(text.lines().all(|line| line.len() <= MAX_LIST_WIDTH + 1));
         assert_eq!(text.matches("marker").count(), 40);
     }
 }

@@ -1,51 +1,57 @@
 //! Describes a trace event in words, for the text trace, the exports and the run page.
 
-use crate::timeline::event_fields::part;
+use crate::timeline::event_fields::role_name;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_scenario::plan::Direction;
-use whitewater_scenario::text::{names, rate, span};
+use whitewater_scenario::text::{format_duration, format_rate, node_names};
+use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, Partition, Payload, TraceEvent, TracedMessage};
 use whitewater_sim::trace::{DiskState, Record, Shape};
-use whitewater_sim::words::Transferred;
 
-/// Like [`words`], and names the partitions that outlast the event. `links` returns the state after it.
-pub(crate) fn words_with_links(record: &Record, links: impl FnOnce() -> LinkState) -> String {
-    let text = words(record);
+/// Like [`describe_event`], but also lists the partitions that remain after the event. `links` returns the link
+/// state after it.
+pub(crate) fn describe_with_partitions(record: &Record, links: impl FnOnce() -> LinkState) -> String {
+    let text = describe_event(record);
     let Some(remaining @ 1..) = record.event().remaining_partitions() else { return text };
-    let partitions: Vec<String> = links().partitions().map(|(_, partition)| cut(partition)).collect();
-    // An excerpt of a trace may lack the records at which they began.
+    let partitions: Vec<String> =
+        links().partitions().map(|(_, partition)| describe_partition(partition)).collect();
+    // A trace excerpt may lack the records at which those partitions began.
     if partitions.len() < remaining as usize { text } else { format!("{text} ({})", partitions.join("; ")) }
 }
 
 /// Describes an event, without its time and node.
 #[expect(clippy::too_many_lines, reason = "a table with one arm for each event")]
-pub(crate) fn words(record: &Record) -> String {
+pub(crate) fn describe_event(record: &Record) -> String {
     // Every node first starts at time 0.
-    let starts = if record.time == 0 { "starts" } else { "restarts" };
+    let verb = if record.time == 0 { "starts" } else { "restarts" };
     match record.event() {
         TraceEvent::Started { term, last_index, snapshot_index: 0 } => {
-            format!("{starts} in term {term} with {}", entry_count(last_index))
+            format!("{verb} in term {term} with {}", entry_count(last_index))
         }
         TraceEvent::Started { term, last_index, snapshot_index } => {
             format!(
-                "{starts} in term {term} with a snapshot at index {snapshot_index} and {}",
+                "{verb} in term {term} with a snapshot at index {snapshot_index} and {}",
                 entry_count(last_index.saturating_sub(snapshot_index))
             )
         }
         TraceEvent::ElectionTimeout => "election timeout".to_owned(),
         TraceEvent::Interval { timer: Some(timer) } => format!("timer {timer} fires"),
         TraceEvent::Interval { .. } => "interval timer fires".to_owned(),
-        TraceEvent::Received { message } => arrow("<-", message, ""),
+        TraceEvent::Received { message } => describe_message_event("<-", message, ""),
         TraceEvent::Requested { request } => format!("receives request {request}"),
         TraceEvent::Durable => "is notified that its fsync completed".to_owned(),
-        TraceEvent::Sent { message } => arrow("->", message, ""),
-        TraceEvent::Lost { message } => arrow("->", message, "  (lost)"),
-        TraceEvent::Cut { message } => arrow("->", message, "  (lost: partitioned)"),
-        TraceEvent::Severed { message } => arrow("<-", message, "  (lost: partitioned in flight)"),
-        TraceEvent::Dropped { message } => arrow("->", message, "  (dropped by the scenario)"),
-        TraceEvent::Held { message } => arrow("->", message, "  (held by the scenario)"),
-        TraceEvent::Missed { message } => arrow("<-", message, "  (lost: receiver is down)"),
-        TraceEvent::Wrote { term, from, entries } => write(term, from, entries),
+        TraceEvent::Sent { message } => describe_message_event("->", message, ""),
+        TraceEvent::Lost { message } => describe_message_event("->", message, "  (lost)"),
+        TraceEvent::Cut { message } => describe_message_event("->", message, "  (lost: partitioned)"),
+        TraceEvent::Severed { message } => {
+            describe_message_event("<-", message, "  (lost: partitioned in flight)")
+        }
+        TraceEvent::Dropped { message } => {
+            describe_message_event("->", message, "  (dropped by the scenario)")
+        }
+        TraceEvent::Held { message } => describe_message_event("->", message, "  (held by the scenario)"),
+        TraceEvent::Missed { message } => describe_message_event("<-", message, "  (lost: receiver is down)"),
+        TraceEvent::Wrote { term, from, entries } => describe_write(term, from, entries),
         TraceEvent::WroteSnapshot { last_term, last_index, applied } if last_index == applied => {
             format!("writes a snapshot at index {last_index} (term {last_term})")
         }
@@ -69,7 +75,7 @@ pub(crate) fn words(record: &Record) -> String {
         TraceEvent::Refused { request } => format!("rejects request {request}"),
         TraceEvent::Became { role, term, last_index } => {
             let preposition = if role == Role::Leader { "of" } else { "in" };
-            format!("becomes {} {preposition} term {term} (last index {last_index})", part(role))
+            format!("becomes {} {preposition} term {term} (last index {last_index})", role_name(role))
         }
         TraceEvent::Committed { from, commit_index, .. } => format!("commitIndex {from} -> {commit_index}"),
         TraceEvent::Truncated { last_index, from } => {
@@ -77,11 +83,11 @@ pub(crate) fn words(record: &Record) -> String {
         }
         TraceEvent::Crashed { survived, lost } if survived + lost == 0 => "crashes".to_owned(),
         TraceEvent::Crashed { survived, lost } => {
-            format!("crashes: {lost} of {} lost", unsynced(survived + lost))
+            format!("crashes: {lost} of {} lost", unsynced_count(survived + lost))
         }
         TraceEvent::Paused => "is paused".to_owned(),
         TraceEvent::Resumed => "resumes".to_owned(),
-        TraceEvent::Partitioned { partition } => cut(partition),
+        TraceEvent::Partitioned { partition } => describe_partition(partition),
         TraceEvent::Healed { remaining: 0, .. } => "network heals".to_owned(),
         TraceEvent::Healed { .. } => "one partition heals; links are still cut".to_owned(),
         TraceEvent::Released { messages: 1 } => "1 held message is released".to_owned(),
@@ -93,7 +99,7 @@ pub(crate) fn words(record: &Record) -> String {
         TraceEvent::Failed => "disk write or fsync fails".to_owned(),
         TraceEvent::Halted => "shuts itself down".to_owned(),
         TraceEvent::DidNotStart => "cannot start: corrupt records on disk".to_owned(),
-        TraceEvent::Disk { state } => disk(state).to_owned(),
+        TraceEvent::Disk { state } => describe_disk_state(state).to_owned(),
         TraceEvent::Clogged { direction } => match direction {
             Direction::Both => "messages to and from it are held".to_owned(),
             Direction::In => "messages to it are held".to_owned(),
@@ -101,10 +107,10 @@ pub(crate) fn words(record: &Record) -> String {
         },
         TraceEvent::Unclogged => "its held messages are released".to_owned(),
         TraceEvent::ClockRate { ahead_ms, .. } if ahead_ms > 0 => {
-            format!("its clock jumps ahead by {}", span(u64::from(ahead_ms) * 1_000_000))
+            format!("its clock jumps ahead by {}", format_duration(u64::from(ahead_ms) * 1_000_000))
         }
         TraceEvent::ClockRate { parts_per_million, .. } => {
-            format!("its clock runs at {}", rate(parts_per_million))
+            format!("its clock runs at {}", format_rate(parts_per_million))
         }
         TraceEvent::Asked { request } => format!("client sends {request}"),
         TraceEvent::AskedAgain { request } => format!("client retries {request}"),
@@ -127,7 +133,7 @@ pub(crate) fn words(record: &Record) -> String {
     }
 }
 
-fn write(term: u32, from: Option<u32>, entries: u32) -> String {
+fn describe_write(term: u32, from: Option<u32>, entries: u32) -> String {
     match (term, from, entries) {
         (0, None, _) => "writes metadata".to_owned(),
         (_, None, _) => format!("writes term {term}"),
@@ -139,8 +145,8 @@ fn write(term: u32, from: Option<u32>, entries: u32) -> String {
     }
 }
 
-fn arrow(direction: &str, message: TracedMessage, remark: &str) -> String {
-    format!("{direction} {}  {}{remark}", message.peer, message_text(message))
+fn describe_message_event(direction: &str, message: TracedMessage, suffix: &str) -> String {
+    format!("{direction} {}  {}{suffix}", message.peer, message_text(message))
 }
 
 /// Describes a message and its content, as far as the record holds it.
@@ -150,7 +156,7 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
     if let (Kind::Named(name), 0) = (kind, term) {
         return name.text().to_owned();
     }
-    let says = match payload {
+    let details = match payload {
         Payload::RequestVote
         | Payload::AppendEntriesReply { success: None, match_index: 0 }
         | Payload::Other { .. } => String::new(),
@@ -164,19 +170,19 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
             format!(", {} after index {prev_log_index}", entry_count(entries))
         }
         Payload::AppendEntriesReply { success: Some(false), .. } => ", rejected".to_owned(),
-        // The trace cannot tell index 0 from an index that the system omits.
+        // The trace cannot distinguish index 0 from an index that the system did not report.
         Payload::AppendEntriesReply { match_index: 0, .. } => ", accepted".to_owned(),
         Payload::AppendEntriesReply { match_index, .. } => format!(", matchIndex {match_index}"),
         Payload::InstallSnapshot { last_index, piece: 0 } => format!(", last index {last_index}"),
-        Payload::InstallSnapshot { last_index, piece } => {
-            format!(", last index {last_index}, chunk {piece}")
+        Payload::InstallSnapshot { last_index, piece: chunk } => {
+            format!(", last index {last_index}, chunk {chunk}")
         }
         unknown => format!(", {unknown:?}"),
     };
-    format!("{} term {term}{says}", kind.name())
+    format!("{} term {term}{details}", kind.name())
 }
 
-fn disk(state: DiskState) -> &'static str {
+fn describe_disk_state(state: DiskState) -> &'static str {
     match state {
         DiskState::Works => "its disk recovers",
         DiskState::Stalled => "its disk stalls",
@@ -187,9 +193,9 @@ fn disk(state: DiskState) -> &'static str {
     }
 }
 
-fn cut(partition: Partition) -> String {
-    let groups: Vec<String> = partition.groups().into_iter().map(names).collect();
-    let names = names(partition.nodes);
+fn describe_partition(partition: Partition) -> String {
+    let groups: Vec<String> = partition.groups().into_iter().map(node_names).collect();
+    let names = node_names(partition.nodes);
     match partition.shape {
         Shape::Isolated => format!("isolated: {names}"),
         Shape::Deaf => format!("inbound links cut: {names}"),
@@ -205,6 +211,6 @@ pub(crate) fn entry_count(count: u32) -> String {
     format!("{count} {}", if count == 1 { "entry" } else { "entries" })
 }
 
-fn unsynced(count: u32) -> String {
+fn unsynced_count(count: u32) -> String {
     format!("{count} unsynced {}", if count == 1 { "write" } else { "writes" })
 }

@@ -1,18 +1,21 @@
 //! Writes the whole trace of one run as lines of JSON, for programs that analyse it: a header, a line for each record,
 //! and a short verdict.
 
-use crate::encoding::big_numbers::{Digest, Exact};
-use crate::encoding::tagged::{Tagged, json_line};
+use crate::encoding::big_numbers::{DecimalString, Digest};
+use crate::encoding::tagged::{TaggedLine, json_line};
 use crate::subject::Subject;
-use crate::timeline::event_fields::{Details, of};
-use crate::timeline::node_states::{Full, States};
-use crate::timeline::text::{is_everywhere, text_at};
+use crate::timeline::event_fields::{EventFields, name_and_fields};
+use crate::timeline::node_states::{StateFields, StateIndex};
+use crate::timeline::trace::{describe_at, is_cluster_wide};
 use serde::Serialize;
-use whitewater_campaign::film::Film;
-use whitewater_scenario::plan::TimelineAct;
+use whitewater_campaign::recording::Recording;
+use whitewater_scenario::plan::TimelineEntry;
 use whitewater_sim::decoded::LinkState;
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, Verdict};
+
+#[doc(hidden)]
+pub use crate::compat::events::*;
 
 /// The value of `format` in this JSON.
 const FORMAT: &str = "whitewater/events";
@@ -24,17 +27,17 @@ const VERSION: u32 = 1;
 #[derive(Debug, Serialize)]
 pub(crate) struct Header<'a> {
     scenario: &'a str,
-    seed: Exact,
+    seed: DecimalString,
     system: &'a str,
     bug: Option<&'a str>,
     nodes: u8,
 }
 
 impl<'a> Header<'a> {
-    pub(crate) fn of(verdict: &'a Verdict) -> Self {
+    pub(crate) fn from_verdict(verdict: &'a Verdict) -> Self {
         Self {
             scenario: &verdict.scenario,
-            seed: Exact(verdict.seed),
+            seed: DecimalString(verdict.seed),
             system: &verdict.system,
             bug: verdict.bug.as_deref(),
             nodes: verdict.nodes,
@@ -44,7 +47,7 @@ impl<'a> Header<'a> {
 
 /// A record of the trace.
 #[derive(Debug, Serialize)]
-struct Event {
+struct EventJson {
     line: &'static str,
     time_ns: u64,
     step: u32,
@@ -52,27 +55,27 @@ struct Event {
     node: Option<String>,
     what: &'static str,
     #[serde(flatten)]
-    details: Details,
+    details: EventFields,
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<String>,
     #[serde(flatten)]
-    full: Full,
+    full: StateFields,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     log_lines: Vec<String>,
 }
 
-/// The first line of a run whose events say everything.
+/// The header line of a trace whose events include node state.
 #[derive(Debug, Serialize)]
-struct FullHeader<'a> {
+struct DetailedHeader<'a> {
     #[serde(flatten)]
     run: Header<'a>,
-    /// What the system does not show, so that events do not have it.
+    /// The fields that the system does not report, and that events therefore lack.
     not_observed: Vec<&'static str>,
 }
 
 /// The short verdict in the last line.
 #[derive(Debug, Serialize)]
-pub(crate) struct Ending<'a> {
+pub(crate) struct VerdictJson<'a> {
     line: &'static str,
     outcome: &'static str,
     violation: Option<&'a str>,
@@ -85,59 +88,67 @@ pub(crate) struct Ending<'a> {
 
 /// The lines of a run, each with its newline. The verdict must hold the whole trace.
 pub fn lines<'a>(subject: &Subject, verdict: &'a Verdict) -> impl Iterator<Item = String> + use<'a> {
-    let header = Tagged { format: FORMAT, version: VERSION, line: "header", rest: Header::of(verdict) };
+    let header =
+        TaggedLine { format: FORMAT, version: VERSION, line: "header", rest: Header::from_verdict(verdict) };
     let timeline = subject.timeline(verdict.seed);
     let mut links = LinkState::default();
     let events = (0..verdict.trace.len())
-        .map(move |place| json_line(&event(&verdict.trace, place, &timeline, &mut links)));
+        .map(move |index| json_line(&event_json(&verdict.trace, index, &timeline, &mut links)));
     std::iter::once(json_line(&header))
         .chain(events)
-        .chain(std::iter::once_with(|| json_line(&Ending::of(verdict))))
+        .chain(std::iter::once_with(|| json_line(&VerdictJson::from_verdict(verdict))))
 }
 
-/// The same lines, from which a program can also follow the term, the vote, the log, the commit index and the role of every
-/// node. The film must come from `film_in_full`, with this verdict.
-pub fn lines_in_full<'a>(
+/// Like [`lines`], plus the fields needed to track each node's term, vote, log, commit index and role.
+/// The recording must come from `record_with_contents`, together with this verdict.
+pub fn lines_with_state<'a>(
     subject: &Subject,
     verdict: &'a Verdict,
-    film: &'a Film,
+    recording: &'a Recording,
 ) -> impl Iterator<Item = String> + use<'a> {
-    let states = States::of(film);
-    let rest = FullHeader { run: Header::of(verdict), not_observed: states.not_observed() };
-    let header = json_line(&Tagged { format: FORMAT, version: VERSION, line: "header", rest });
+    let states = StateIndex::from_recording(recording);
+    let rest = DetailedHeader { run: Header::from_verdict(verdict), not_observed: states.not_observed() };
+    let header = json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "header", rest });
     let timeline = subject.timeline(verdict.seed);
     let mut links = LinkState::default();
-    let events = (0..verdict.trace.len()).map(move |place| {
-        let log_lines = film.log().after(place).map(|line| line.text.clone()).collect();
-        let event = event(&verdict.trace, place, &timeline, &mut links);
-        json_line(&Event { full: states.full(place), log_lines, ..event })
+    let events = (0..verdict.trace.len()).map(move |index| {
+        let log_lines = recording.log().after(index).map(|line| line.text.clone()).collect();
+        let event = event_json(&verdict.trace, index, &timeline, &mut links);
+        json_line(&EventJson { full: states.fields_at(index), log_lines, ..event })
     });
-    std::iter::once(header).chain(events).chain(std::iter::once_with(|| json_line(&Ending::of(verdict))))
+    std::iter::once(header)
+        .chain(events)
+        .chain(std::iter::once_with(|| json_line(&VerdictJson::from_verdict(verdict))))
 }
 
-/// The event at `place`. Advances `links` over it.
-fn event(records: &[Record], place: usize, timeline: &[TimelineAct], links: &mut LinkState) -> Event {
-    let record = &records[place];
-    links.apply(place, record);
-    let (what, details) = of(record, links);
-    // For what a step does itself, the cause is the same step. That would say nothing, so it is left out.
+/// Converts the record at `index` to JSON, and applies it to `links`.
+fn event_json(
+    records: &[Record],
+    index: usize,
+    timeline: &[TimelineEntry],
+    links: &mut LinkState,
+) -> EventJson {
+    let record = &records[index];
+    links.apply(index, record);
+    let (name, details) = name_and_fields(record, links);
+    // A step's own effects have that step as their cause, which is redundant, so omit it.
     let cause = (record.cause != 0 && record.cause != record.step).then_some(record.cause);
-    Event {
+    EventJson {
         line: "event",
         time_ns: record.time,
         step: record.step,
         cause,
-        node: (!is_everywhere(record.what)).then(|| record.node.to_string()),
-        what,
+        node: (!is_cluster_wide(record.what)).then(|| record.node.to_string()),
+        what: name,
         details,
-        text: (record.what == What::Act).then(|| text_at(records, place, timeline)),
-        full: Full::default(),
+        text: (record.what == RecordKind::Act).then(|| describe_at(records, index, timeline)),
+        full: StateFields::default(),
         log_lines: Vec::new(),
     }
 }
 
-impl<'a> Ending<'a> {
-    pub(crate) fn of(verdict: &'a Verdict) -> Self {
+impl<'a> VerdictJson<'a> {
+    pub(crate) fn from_verdict(verdict: &'a Verdict) -> Self {
         Self {
             line: "verdict",
             outcome: match verdict.outcome() {
@@ -145,8 +156,8 @@ impl<'a> Ending<'a> {
                 Outcome::Unmet => "unmet",
                 Outcome::Violated => "violated",
             },
-            violation: verdict.violation.as_ref().map(|finding| finding.property.name()),
-            early: verdict.early.iter().map(|early| early.finding.property.name()).collect(),
+            violation: verdict.violation.as_ref().map(|violation| violation.property.name()),
+            early: verdict.early.iter().map(|invariant| invariant.finding.property.name()).collect(),
             steps: verdict.steps,
             events: verdict.events,
             time_ns: verdict.time,

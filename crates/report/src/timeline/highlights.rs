@@ -1,45 +1,48 @@
 //! The events that summarise a run without an explanation: faults, elections, and the results of
 //! leadership transfers and membership changes, in order.
 
-use crate::timeline::text::{is_everywhere, text_at};
+use crate::timeline::trace::{describe_at, is_cluster_wide};
 use std::borrow::Cow;
-use whitewater_campaign::why::{Line, Story};
+use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{At, NodeId};
-use whitewater_scenario::plan::TimelineAct;
-use whitewater_scenario::text::nodes_of;
-use whitewater_sim::administered::Administered;
+use whitewater_scenario::plan::TimelineEntry;
+use whitewater_scenario::text::nodes_in_mask;
+use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::decoded::TraceEvent;
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
-/// A fault, an act of the timeline, an election, or the end of a transfer.
-pub(crate) struct Event {
-    /// Its position in the trace.
-    pub(crate) place: usize,
-    /// The node that it happened to. If there are several, the first of them.
+/// A notable event: a fault, a timeline action, an election, or the outcome of an admin request.
+pub(crate) struct KeyEvent {
+    /// The index of its record in the trace.
+    pub(crate) index: usize,
+    /// The affected node, or the first one if there are several.
     pub(crate) node: NodeId,
-    /// A description.
     pub(crate) text: String,
 }
 
-/// The events of a run. The effect of an act is recorded just before the act, at the same time, and counts as part of
-/// the act.
-pub(crate) fn events(records: &[Record], timeline: &[TimelineAct]) -> Vec<Event> {
-    let mut events: Vec<Event> = Vec::new();
-    for (place, record) in records.iter().enumerate().filter(|(_, record)| is_event(record)) {
-        let halted = |event: &Event| {
-            let Record { what, time, node, .. } = records[event.place];
-            what == What::Halted && (time, node) == (record.time, record.node)
+/// Returns the notable events of a run. An action's effects are recorded just before it, with the
+/// same timestamp, and are merged into its event.
+pub(crate) fn highlights(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
+    let mut events: Vec<KeyEvent> = Vec::new();
+    for (index, record) in records.iter().enumerate().filter(|(_, record)| is_key_event(record)) {
+        let is_same_halt = |event: &KeyEvent| {
+            let Record { what: kind, time, node, .. } = records[event.index];
+            kind == RecordKind::Halted && (time, node) == (record.time, record.node)
         };
-        if record.what == What::Crashed && events.last().is_some_and(halted) {
+        if record.what == RecordKind::Crashed && events.last().is_some_and(is_same_halt) {
             continue;
         }
-        let mut event = Event { place, node: node(record), text: text(records, place, timeline) };
-        let is_effect = |event: &&Event| {
-            let Record { what, time, .. } = records[event.place];
-            record.what == What::Act
+        let mut event = KeyEvent {
+            index,
+            node: subject_node(record),
+            text: describe_key_event(records, index, timeline),
+        };
+        let is_effect = |event: &&KeyEvent| {
+            let Record { what: kind, time, .. } = records[event.index];
+            record.what == RecordKind::Act
                 && time == record.time
-                && !matches!(what, What::Act | What::Became(_) | What::Sent(_))
+                && !matches!(kind, RecordKind::Act | RecordKind::Became(_) | RecordKind::Sent(_))
         };
         while let Some(effect) = events.last().filter(is_effect) {
             event.node = effect.node;
@@ -51,10 +54,10 @@ pub(crate) fn events(records: &[Record], timeline: &[TimelineAct]) -> Vec<Event>
 }
 
 /// The elections among these events, as an explanation, so that the page can show their votes.
-pub(crate) fn elections(records: &[Record], events: &[Event]) -> Story {
-    let elected = events.iter().filter(|event| matches!(records[event.place].what, What::Became(_)));
-    let line = |event: &Event| {
-        let Record { time, step, node, .. } = records[event.place];
+pub(crate) fn elections_as_explanation(records: &[Record], events: &[KeyEvent]) -> Explanation {
+    let elected = events.iter().filter(|event| matches!(records[event.index].what, RecordKind::Became(_)));
+    let line = |event: &KeyEvent| {
+        let Record { time, step, node, .. } = records[event.index];
         Line {
             at: At { time, step, node },
             text: event.text.clone(),
@@ -62,86 +65,88 @@ pub(crate) fn elections(records: &[Record], events: &[Event]) -> Story {
             broken: false,
         }
     };
-    Story { lines: elected.map(line).collect(), needs: None }
+    Explanation { lines: elected.map(line).collect(), needs: None }
 }
 
-fn is_event(record: &Record) -> bool {
+fn is_key_event(record: &Record) -> bool {
     let is_outcome =
-        matches!(Administered::of(record), Some(Administered::TransferEnded(_) | Administered::Changed));
+        matches!(AdminEvent::of(record), Some(AdminEvent::TransferEnded(_) | AdminEvent::Changed));
     let is_listed = matches!(
         record.what,
-        What::Act
-            | What::Became(Role::Leader)
-            | What::Crashed
-            | What::Halted
-            | What::DidNotStart
-            | What::Paused
-            | What::Resumed
-            | What::Partitioned(_)
-            | What::Healed
-            | What::Disk(_)
-            | What::Clogged(_)
-            | What::Unclogged
-            | What::ClockRate
-            | What::Settling
+        RecordKind::Act
+            | RecordKind::Became(Role::Leader)
+            | RecordKind::Crashed
+            | RecordKind::Halted
+            | RecordKind::DidNotStart
+            | RecordKind::Paused
+            | RecordKind::Resumed
+            | RecordKind::Partitioned(_)
+            | RecordKind::Healed
+            | RecordKind::Disk(_)
+            | RecordKind::Clogged(_)
+            | RecordKind::Unclogged
+            | RecordKind::ClockRate
+            | RecordKind::Settling
     );
     is_listed || is_outcome
 }
 
 /// The node of a record. For a partition, the first node that it names.
-fn node(record: &Record) -> NodeId {
+fn subject_node(record: &Record) -> NodeId {
     let TraceEvent::Partitioned { partition } = record.event() else { return record.node };
-    nodes_of(partition.nodes).next().unwrap_or(record.node)
+    nodes_in_mask(partition.nodes).next().unwrap_or(record.node)
 }
 
-fn text(records: &[Record], place: usize, timeline: &[TimelineAct]) -> String {
-    let record = &records[place];
+fn describe_key_event(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
+    let record = &records[index];
     let Record { node, term, .. } = *record;
     if let TraceEvent::Act { number } = record.event() {
-        let line = text_at(records, place, timeline);
-        let words = line.trim_start_matches(&format!("action {number}")).trim_start_matches([':', ' ']);
-        return words.replacen("   ", ". ", 1);
+        let line = describe_at(records, index, timeline);
+        let text = line.trim_start_matches(&format!("action {number}")).trim_start_matches([':', ' ']);
+        return text.replacen("   ", ". ", 1);
     }
-    if record.what == What::Became(Role::Leader) {
+    if record.what == RecordKind::Became(Role::Leader) {
         return format!("{node} becomes leader of term {term}");
     }
-    let words = text_at(records, place, timeline).replace(" it ", &format!(" {node} "));
-    match words.strip_prefix("its ") {
-        Some(part) => format!("{node}'s {part}"),
-        None if is_everywhere(record.what) || words.starts_with("messages ") => words,
-        None => format!("{node} {words}"),
+    let text = describe_at(records, index, timeline).replace(" it ", &format!(" {node} "));
+    match text.strip_prefix("its ") {
+        Some(rest) => format!("{node}'s {rest}"),
+        None if is_cluster_wide(record.what) || text.starts_with("messages ") => text,
+        None => format!("{node} {text}"),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use whitewater_scenario::plan::{Act, Direction, Due, Target};
+    use whitewater_scenario::plan::{Action, Direction, Target, Trigger};
     use whitewater_sim::trace::{DiskState, Shape};
 
-    fn record(time: u64, node: u8, what: What) -> Record {
-        let (a, b) = if what == What::Partitioned(Shape::Isolated) { (0b100, 0) } else { (1, 0) };
-        Record { time, step: 1, cause: 0, term: 4, a, b, node: NodeId(node), peer: NodeId(0), what }
+    fn record(time: u64, node: u8, kind: RecordKind) -> Record {
+        let (a, b) = if kind == RecordKind::Partitioned(Shape::Isolated) { (0b100, 0) } else { (1, 0) };
+        Record { time, step: 1, cause: 0, term: 4, a, b, node: NodeId(node), peer: NodeId(0), what: kind }
     }
 
     #[test]
-    fn an_act_is_one_event_and_a_fault_names_its_node() {
-        let act = Act::Isolate(Target::Leader, Direction::Both);
+    fn highlights_merge_action_effects_and_name_the_node() {
+        let action = Action::Isolate(Target::Leader, Direction::Both);
         let note = Some("It is alone.".to_owned());
-        let timeline = [TimelineAct { due: Due::At(0), act, lasts: None, standing: false, note }];
+        let timeline =
+            [TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note }];
         let records = [
-            record(1, 0, What::Started),
-            record(2, 2, What::Became(Role::Leader)),
-            record(3, 0, What::Disk(DiskState::Full)),
-            record(4, 0, What::Halted),
-            record(4, 0, What::Crashed),
-            record(5, 0, What::Partitioned(Shape::Isolated)),
-            record(5, 0, What::Act),
-            record(6, 1, What::Clogged(Direction::Both)),
-            Record { a: 0, ..record(7, 0, What::Healed) },
+            record(1, 0, RecordKind::Started),
+            record(2, 2, RecordKind::Became(Role::Leader)),
+            record(3, 0, RecordKind::Disk(DiskState::Full)),
+            record(4, 0, RecordKind::Halted),
+            record(4, 0, RecordKind::Crashed),
+            record(5, 0, RecordKind::Partitioned(Shape::Isolated)),
+            record(5, 0, RecordKind::Act),
+            record(6, 1, RecordKind::Clogged(Direction::Both)),
+            Record { a: 0, ..record(7, 0, RecordKind::Healed) },
         ];
-        let events = events(&records, &timeline);
-        let told: Vec<(u8, &str)> = events.iter().map(|event| (event.node.0, event.text.as_str())).collect();
+        let events = highlights(&records, &timeline);
+        let actual: Vec<(u8, &str)> =
+            events.iter().map(|event| (event.node.0, event.text.as_str())).collect();
         let expected = [
             (2, "n3 becomes leader of term 4"),
             (0, "n1's disk is full"),
@@ -150,7 +155,7 @@ mod tests {
             (1, "messages to and from n2 are held"),
             (0, "network heals"),
         ];
-        assert_eq!(told, expected);
-        assert_eq!(elections(&records, &events).lines.len(), 1);
+        assert_eq!(actual, expected);
+        assert_eq!(elections_as_explanation(&records, &events).lines.len(), 1);
     }
 }

@@ -11,4 +11,4 @@ pub(crate) mod node_states;
 #[cfg(test)]
 pub(crate) mod sample_records;
 pub mod slice;
-pub mod text;
+pub mod trace;

@@ -1,66 +1,66 @@
-//! What events say in full: the state of a node after a step that changed it, the votes and entries that are written, and
-//! the entries that messages carry. With it, a program can follow the term, the vote, the log, the commit index and the
-//! role of every node.
+//! Adds state to trace events: a node's state after each step that changed it, the votes and entries
+//! that it writes, and the entries that messages carry. With these, a program can track the term,
+//! vote, log, commit index and role of every node.
 
-use crate::timeline::event_fields::part;
-use crate::timeline::text::is_everywhere;
-use crate::timeline::text::is_heartbeat;
+use crate::timeline::event_fields::role_name;
+use crate::timeline::trace::is_cluster_wide;
+use crate::timeline::trace::is_heartbeat;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use whitewater_campaign::film::{Film, Moment};
+use whitewater_campaign::recording::{Moment, Recording};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
-use whitewater_scenario::text::nodes_of;
+use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::contents::Content;
-use whitewater_sim::trace::{Record, What};
-use whitewater_sim::words::HardState;
+use whitewater_sim::contract_types::HardState;
+use whitewater_sim::trace::{Record, RecordKind};
 
-/// The further fields of an event. What was not observed is left out.
+/// The state fields of an event. Fields that were not observed are omitted.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Full {
+pub(crate) struct StateFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     current_term: Option<Term>,
     #[serde(skip_serializing_if = "Option::is_none")]
     voted_for: Option<Option<String>>,
-    /// The commit index that a message tells.
+    /// The commit index that a message carries.
     #[serde(skip_serializing_if = "Option::is_none")]
     commit_index: Option<Index>,
     #[serde(skip_serializing_if = "Option::is_none")]
     log_from: Option<Index>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    log: Option<Vec<Item>>,
+    log: Option<Vec<EntryJson>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    removed: Option<Vec<Item>>,
+    removed: Option<Vec<EntryJson>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    after: Option<After>,
+    after: Option<NodeStateJson>,
 }
 
 /// The state of a node after a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct After {
+struct NodeStateJson {
     role: &'static str,
     term: Term,
     voted_for: Option<String>,
     commit_index: Index,
     last_index: Index,
     snapshot_index: Index,
-    /// The log holds these entries from here on, and nothing after them.
+    /// The index from which `log` replaces the whole suffix of the node's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     log_from: Option<Index>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    log: Option<Vec<Item>>,
+    log: Option<Vec<EntryJson>>,
 }
 
 /// An entry of a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct Item {
+struct EntryJson {
     term: Term,
     #[serde(flatten)]
     command: Option<Command>,
 }
 
-/// The command in an entry: the request of a client, or the members of the cluster.
+/// The command in a log entry: a client request or a cluster configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 enum Command {
@@ -68,10 +68,10 @@ enum Command {
     Members { voters: Vec<String>, outgoing: Vec<String>, learners: Vec<String> },
 }
 
-impl Item {
-    fn of(entry: &Entry) -> Self {
-        let names = |set| nodes_of(set).map(|node| node.to_string()).collect();
-        let command = entry.command.map(|command| match Membership::of(command) {
+impl EntryJson {
+    fn from_entry(entry: &Entry) -> Self {
+        let names = |set| nodes_in_mask(set).map(|node| node.to_string()).collect();
+        let command = entry.command.map(|command| match Membership::from_command(command) {
             None => Command::Request { client: command.client() + 1, serial: command.serial() },
             Some(Membership { voters, outgoing, learners }) => Command::Members {
                 voters: names(voters),
@@ -82,147 +82,169 @@ impl Item {
         Self { term: entry.term, command }
     }
 
-    fn all(entries: &[Entry]) -> Vec<Self> {
-        entries.iter().map(Self::of).collect()
+    fn from_entries(entries: &[Entry]) -> Vec<Self> {
+        entries.iter().map(Self::from_entry).collect()
     }
 }
 
-/// The further fields of all events of a run.
+/// The state fields of all events of a run.
 #[derive(Debug)]
-pub(crate) struct States<'a> {
-    film: &'a Film,
-    /// By the position of a record: the state after the step that ends with this record.
-    after: BTreeMap<usize, After>,
-    /// By the position of a record: the entries that were removed from a log.
-    removed: BTreeMap<usize, Vec<Item>>,
+pub(crate) struct StateIndex<'a> {
+    recording: &'a Recording,
+    /// The node's state after each step, keyed by the trace index of the step's last record.
+    after: BTreeMap<usize, NodeStateJson>,
+    /// The log entries removed by each truncation, keyed by its trace index.
+    removed: BTreeMap<usize, Vec<EntryJson>>,
 }
 
-/// What is known of a node while the run is read.
+/// A node's state as reconstructed so far from the recording.
 #[derive(Clone, Default)]
-struct Known {
-    life: u32,
-    written: HardState,
-    /// How many changes of its log are in `log`.
-    changes: usize,
+struct NodeTracker {
+    incarnation: u32,
+    hard_state: HardState,
+    /// The number of recorded log changes that have been applied to `log`.
+    applied_changes: usize,
     log: Vec<Entry>,
-    last: Option<After>,
+    last_state: Option<NodeStateJson>,
 }
 
-impl<'a> States<'a> {
-    pub(crate) fn of(film: &'a Film) -> Self {
-        let mut states = Self { film, after: BTreeMap::new(), removed: BTreeMap::new() };
-        let mut nodes = vec![Known::default(); usize::from(film.nodes())];
-        let mut noted = 0;
-        for (moment, instant) in film.moments().iter().enumerate() {
-            for place in noted..instant.noted {
-                if let Some(Content { hard_state: Some(written), .. }) = film.content(place) {
-                    nodes[states.record(place).node.slot()].written = *written;
+impl<'a> StateIndex<'a> {
+    pub(crate) fn from_recording(recording: &'a Recording) -> Self {
+        let mut states = Self { recording, after: BTreeMap::new(), removed: BTreeMap::new() };
+        let mut nodes = vec![NodeTracker::default(); usize::from(recording.nodes())];
+        let mut record_count = 0;
+        for (moment, instant) in recording.moments().iter().enumerate() {
+            for index in record_count..instant.noted {
+                if let Some(Content { hard_state: Some(hard_state), .. }) = recording.content(index) {
+                    nodes[states.record(index).node.slot()].hard_state = *hard_state;
                 }
             }
-            // All nodes are up before the first one starts, so the film does not say whose step that was.
-            let first = || states.film.tape().records().first().map(|record| (record.step, record.node));
+            // All nodes count as up before the first starts, so the recording omits who took that step.
+            let first =
+                || states.recording.trace().records().first().map(|record| (record.step, record.node));
             let ended = instant.ended.and_then(|ended| if ended.0 > 0 { Some(ended) } else { first() });
             if let Some((step, node)) = ended {
-                states.add((step, node), moment, instant.noted, &mut nodes[node.slot()]);
+                states.add_state((step, node), moment, instant.noted, &mut nodes[node.slot()]);
             }
-            noted = instant.noted;
+            record_count = instant.noted;
         }
         states
     }
 
-    fn record(&self, place: usize) -> &Record {
-        &self.film.tape().records()[place]
+    fn record(&self, index: usize) -> &Record {
+        &self.recording.trace().records()[index]
     }
 
     /// Adds the state of a node after a step, if the step changed it.
-    fn add(&mut self, (step, node): (u32, NodeId), moment: Moment, noted: usize, known: &mut Known) {
-        let mine = |&place: &usize| {
-            let record = self.record(place);
-            record.step == step && record.node == node && !is_everywhere(record.what)
+    fn add_state(
+        &mut self,
+        (step, node): (u32, NodeId),
+        moment: Moment,
+        record_count: usize,
+        tracker: &mut NodeTracker,
+    ) {
+        let is_in_step = |&index: &usize| {
+            let record = self.record(index);
+            record.step == step && record.node == node && !is_cluster_wide(record.what)
         };
-        let Some(place) = (0..noted).rev().find(mine) else { return };
-        let frame = self.film.frame(node, moment);
-        let starts = std::mem::replace(&mut known.life, frame.life) != frame.life;
-        let (changed, removed) = known.follow(self.film, node, moment);
-        let log_from = if starts { Some(1) } else { changed };
+        let Some(index) = (0..record_count).rev().find(is_in_step) else { return };
+        let frame = self.recording.state(node, moment);
+        let has_restarted = std::mem::replace(&mut tracker.incarnation, frame.life) != frame.life;
+        let (changed, removed) = tracker.advance_log(self.recording, node, moment);
+        let log_from = if has_restarted { Some(1) } else { changed };
         let log_from = log_from.map(|from| from.max(frame.covered + 1));
-        let vote = known.written.vote.filter(|_| known.written.term == frame.term);
-        let after = After {
-            role: part(frame.role),
+        let vote = tracker.hard_state.vote.filter(|_| tracker.hard_state.term == frame.term);
+        let after = NodeStateJson {
+            role: role_name(frame.role),
             term: frame.term,
             voted_for: vote.map(|node| node.to_string()),
             commit_index: frame.commit_index,
             last_index: frame.last_index,
             snapshot_index: frame.covered,
             log_from,
-            log: log_from.map(|from| Item::all(known.log.get(from as usize - 1..).unwrap_or_default())),
+            log: log_from.map(|from| {
+                EntryJson::from_entries(tracker.log.get(from as usize - 1..).unwrap_or_default())
+            }),
         };
-        let state = After { log_from: None, log: None, ..after.clone() };
-        if known.last.as_ref() != Some(&state) || log_from.is_some() {
-            known.last = Some(state);
-            self.after.insert(place, after);
+        let state = NodeStateJson { log_from: None, log: None, ..after.clone() };
+        if tracker.last_state.as_ref() != Some(&state) || log_from.is_some() {
+            tracker.last_state = Some(state);
+            self.after.insert(index, after);
         }
-        // The last records of a step say what it changed.
-        let mut ends = (place.saturating_sub(2)..=place).rev();
-        let truncated = ends.find(|&place| {
-            let record = self.record(place);
-            record.what == What::Truncated && record.node == node && record.step == step
+        // A truncation, if any, is among the last three records of the step.
+        let mut last_records = (index.saturating_sub(2)..=index).rev();
+        let truncated = last_records.find(|&index| {
+            let record = self.record(index);
+            record.what == RecordKind::Truncated && record.node == node && record.step == step
         });
-        if let Some(place) = truncated {
-            self.removed.insert(place, removed);
+        if let Some(index) = truncated {
+            self.removed.insert(index, removed);
         }
     }
 
-    /// The further fields of the event at this position.
-    pub(crate) fn full(&self, place: usize) -> Full {
-        let (record, content) = (self.record(place), self.film.content(place));
+    /// Returns the state fields of the event at this trace index.
+    pub(crate) fn fields_at(&self, index: usize) -> StateFields {
+        let (record, content) = (self.record(index), self.recording.content(index));
         let hard_state = content.and_then(|content| content.hard_state);
         let suffix = content.and_then(|content| content.suffix.as_ref());
-        let carries = content.and_then(|content| content.carries.as_deref());
-        Full {
-            current_term: hard_state.filter(|_| record.what == What::WroteSnapshot).map(|state| state.term),
+        let carried_entries = content.and_then(|content| content.carries.as_deref());
+        StateFields {
+            current_term: hard_state
+                .filter(|_| record.what == RecordKind::WroteSnapshot)
+                .map(|state| state.term),
             voted_for: hard_state.map(|state| state.vote.map(|node| node.to_string())),
             commit_index: content.and_then(|content| content.commit_index),
             log_from: suffix.map(|(from, _)| *from),
-            log: suffix.map(|(_, entries)| entries.as_slice()).or(carries).map(Item::all),
-            removed: self.removed.get(&place).cloned(),
-            after: self.after.get(&place).cloned(),
+            log: suffix
+                .map(|(_, entries)| entries.as_slice())
+                .or(carried_entries)
+                .map(EntryJson::from_entries),
+            removed: self.removed.get(&index).cloned(),
+            after: self.after.get(&index).cloned(),
         }
     }
 
-    /// The fields that this system never shows although its messages must have them.
+    /// Returns the required message fields that this system does not report.
     pub(crate) fn not_observed(&self) -> Vec<&'static str> {
-        let records = self.film.tape().records().iter().enumerate();
-        let sent = |(_, record): &(usize, &Record)| record.what == What::Received(Kind::AppendEntries);
-        let mut appends =
-            records.filter(sent).map(|(place, record)| (self.film.content(place), !is_heartbeat(record)));
+        let records = self.recording.trace().records().iter().enumerate();
+        let is_append =
+            |(_, record): &(usize, &Record)| record.what == RecordKind::Received(Kind::AppendEntries);
+        let mut appends = records
+            .filter(is_append)
+            .map(|(index, record)| (self.recording.content(index), !is_heartbeat(record)));
         let mut missing = Vec::new();
-        if appends
-            .clone()
-            .any(|(content, has_entries)| has_entries && content.is_none_or(|one| one.carries.is_none()))
-        {
+        if appends.clone().any(|(content, has_entries)| {
+            has_entries && content.is_none_or(|content| content.carries.is_none())
+        }) {
             missing.push("log of append_entries");
         }
-        if appends.any(|(content, _)| content.is_none_or(|one| one.commit_index.is_none())) {
+        if appends.any(|(content, _)| content.is_none_or(|content| content.commit_index.is_none())) {
             missing.push("commit_index of append_entries");
         }
         missing
     }
 }
 
-impl Known {
-    /// Follows the log of the node up to a moment. Returns the first index that changed, and the entries that were there.
-    fn follow(&mut self, film: &Film, node: NodeId, moment: Moment) -> (Option<Index>, Vec<Item>) {
-        let changes = &film.reel(node).memory.changes[self.changes..];
+impl NodeTracker {
+    /// Applies the node's log changes up to `moment`. Returns the first changed index and the entries
+    /// that were previously stored from there on.
+    fn advance_log(
+        &mut self,
+        recording: &Recording,
+        node: NodeId,
+        moment: Moment,
+    ) -> (Option<Index>, Vec<EntryJson>) {
+        let changes = &recording.history(node).memory.changes[self.applied_changes..];
         let until = changes.partition_point(|change| change.moment <= moment);
         let first = changes[..until].iter().map(|change| change.from).min();
-        let removed =
-            first.map_or(Vec::new(), |from| Item::all(self.log.get(from as usize - 1..).unwrap_or_default()));
+        let removed = first.map_or(Vec::new(), |from| {
+            EntryJson::from_entries(self.log.get(from as usize - 1..).unwrap_or_default())
+        });
         for change in &changes[..until] {
             self.log.truncate(change.from as usize - 1);
             self.log.extend_from_slice(&change.entries);
         }
-        self.changes += until;
+        self.applied_changes += until;
         (first, removed)
     }
 }

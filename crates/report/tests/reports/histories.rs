@@ -1,25 +1,25 @@
-//! Reading and judging history files.
+//! Tests of reading history files and checking them for linearizability.
 
-use whitewater_report::judged::{Brought, Judged, Report};
+use whitewater_report::history_import::{CheckResult, ImportedHistory, Report};
 
 const BUDGET: u64 = 100_000;
 const PASSED: &str = r#""result":"held""#;
 const FAILED: &str = r#""result":"violated""#;
 const EMPTY: &str = r#""result":"empty""#;
 
-/// The JSON result, or the error message.
-fn judge(text: &str) -> String {
-    match Brought::read(text) {
+/// Reads and checks a history. Returns the result as JSON, or the parse error message.
+fn check_history(text: &str) -> String {
+    match ImportedHistory::read(text) {
         Ok(history) => {
-            Report { file: "", history: &history, judged: &history.judge(BUDGET), budget: BUDGET }.line(0)
+            Report { file: "", history: &history, judged: &history.check(BUDGET), budget: BUDGET }.line(0)
         }
         Err(error) => error.message,
     }
 }
 
 #[track_caller]
-fn expect(text: &str, expected: &str) {
-    let result = judge(text);
+fn assert_result(text: &str, expected: &str) {
+    let result = check_history(text);
     assert!(result.contains(expected), "{text:.2000}\nexpected: {expected}\nfound: {result}");
 }
 
@@ -61,7 +61,7 @@ fn native(script: &str) -> String {
 }
 
 #[test]
-fn every_jepsen_format_gives_the_same_result() {
+fn all_jepsen_formats_give_the_same_result() {
     let table = [
         ("write 1; cas [1,2]; read nil > ok 2", PASSED),
         ("write 1; write 2; read nil > ok 1", FAILED),
@@ -106,16 +106,16 @@ fn every_jepsen_format_gives_the_same_result() {
                 log("10:00:00,000{GMT}\tINFO\t[worker 1] jepsen.util: ", script)
             ),
         ] {
-            expect(&text, expected);
+            assert_result(&text, expected);
         }
     }
 }
 
 #[test]
-fn no_jepsen_event_disappears() {
+fn jepsen_events_are_never_silently_dropped() {
     let stale = edn("write 1; read nil");
     for process in [":b", "\"b\"", "1.0", "[1 :a]", "99999999999999999999", ":nemesis"] {
-        expect(&stale.replace(":process 1", &format!(":process {process}")), FAILED);
+        assert_result(&stale.replace(":process 1", &format!(":process {process}")), FAILED);
     }
     for (from, to, expected) in [
         (":process 1", ":thread 1", "`process` is missing"),
@@ -129,18 +129,18 @@ fn no_jepsen_event_disappears() {
         ("{:process 1, :type :ok", "; ", "still pending at the end of the file"),
         ("nil}", "nil} {:process :nemesis, :type :info, :f :kill}", "non-client events, skipped: 2"),
     ] {
-        expect(&stale.replace(from, to), expected);
+        assert_result(&stale.replace(from, to), expected);
     }
-    expect(&edn("read nil :time 9; write 1 :time 3"), "by `:time`, this precedes line 1");
-    expect(&edn("read nil :index 9; write 1 :index 3"), "by `:index`");
-    expect(&edn("read nil :time 1 > ok nil :time 4; write 1 :time 3"), "judged in file order");
-    expect(&edn("write #a 1; read nil > ok #b 1"), FAILED);
+    assert_result(&edn("read nil :time 9; write 1 :time 3"), "by `:time`, this precedes line 1");
+    assert_result(&edn("read nil :index 9; write 1 :index 3"), "by `:index`");
+    assert_result(&edn("read nil :time 1 > ok nil :time 4; write 1 :time 3"), "judged in file order");
+    assert_result(&edn("write #a 1; read nil > ok #b 1"), FAILED);
 }
 
 #[test]
-fn a_damaged_log_line_is_an_error() {
+fn malformed_jepsen_log_line_is_an_error() {
     let prefix = "INFO jepsen.util - ";
-    for (last, expected) in [
+    for (last_line, expected) in [
         ("1", "malformed"),
         ("1 :o", "malformed"),
         ("1 ok read 3", "malformed"),
@@ -154,13 +154,16 @@ fn a_damaged_log_line_is_an_error() {
         (":nemesis :info :start \"cut [", PASSED),
         ("3 retries left", "log lines without an event, skipped: 1 (line 4)"),
     ] {
-        expect(&format!("{}{prefix}1 :invoke :read nil\n{prefix}{last}", log(prefix, "read nil")), expected);
+        assert_result(
+            &format!("{}{prefix}1 :invoke :read nil\n{prefix}{last_line}", log(prefix, "read nil")),
+            expected,
+        );
     }
-    expect("process,type,f,value\n0,invoke,read,", "known format");
+    assert_result("process,type,f,value\n0,invoke,read,", "known format");
 }
 
 #[test]
-fn native_histories_have_strings_appends_and_deletes() {
+fn native_format_supports_strings_appends_and_deletes() {
     for (script, expected) in [
         ("put 'value':'7'; get 'result':7; delete; get 'result':0", PASSED),
         ("put 'value':7; delete; get 'result':null", PASSED),
@@ -179,35 +182,35 @@ fn native_histories_have_strings_appends_and_deletes() {
         ("put 'value':7,'error':'timeout'; get 'result':0", "`error` is"),
         ("put 'value':7,'status':'ok'; get 'result':7", "unknown fields, ignored: `status`"),
     ] {
-        expect(&native(script), expected);
+        assert_result(&native(script), expected);
     }
     let stale = native("put 'value':7; get 'result':0");
-    expect(&stale.replacen("answered_ns", "end", 1), "unknown field `end`");
-    expect(&stale.replacen("answered_ns", "answered_order", 1), "`answered_ns` is missing");
-    expect(&stale.replacen("operation", "verdict", 1), "labelled `verdict`");
+    assert_result(&stale.replacen("answered_ns", "end", 1), "unknown field `end`");
+    assert_result(&stale.replacen("answered_ns", "answered_order", 1), "`answered_ns` is missing");
+    assert_result(&stale.replacen("operation", "verdict", 1), "labelled `verdict`");
 }
 
 #[test]
-fn every_kind_of_nesting_is_limited() {
+fn deep_nesting_of_any_syntax_hits_the_depth_limit() {
     for opening in ["#_", "#_ ", "[", "(", "#{", "{:a ", "#tag ", "^", "{\"a\":"] {
-        expect(&opening.repeat(200_000), "the limit is 64 levels");
+        assert_result(&opening.repeat(200_000), "the limit is 64 levels");
     }
-    expect(&("#_ 1 ".repeat(1_000) + &edn("read nil")), PASSED);
+    assert_result(&("#_ 1 ".repeat(1_000) + &edn("read nil")), PASSED);
 }
 
 #[test]
-fn damaged_files_get_a_result_or_an_error_within_the_file() {
+fn corrupted_history_gives_a_result_or_an_in_bounds_error() {
     let script = r#"append "é\n"; cas ["a",nil] > info 1.5e1"#;
     for text in
         [edn(script), json(script), log("jepsen.util - ", script), native("append 'value':1,'result':1")]
     {
-        for (at, c) in text.char_indices() {
-            let (before, after) = (&text[..at], &text[at + c.len_utf8()..]);
+        for (offset, c) in text.char_indices() {
+            let (before, after) = (&text[..offset], &text[offset + c.len_utf8()..]);
             let changed =
                 ["", "#", "\\", "\"", "é", "(", ";", "-"].map(|new| format!("{before}{new}{after}"));
             for text in changed.iter().map(String::as_str).chain([before]) {
-                match Brought::read(text) {
-                    Ok(history) => assert!(!matches!(history.judge(BUDGET), Judged::Undecided { .. })),
+                match ImportedHistory::read(text) {
+                    Ok(history) => assert!(!matches!(history.check(BUDGET), CheckResult::Undecided { .. })),
                     Err(error) => assert!(error.place.line <= text.lines().count() + 1, "{text}"),
                 }
             }
@@ -216,13 +219,14 @@ fn damaged_files_get_a_result_or_an_error_within_the_file() {
 }
 
 #[test]
-fn the_offender_is_shown_when_the_listing_is_cut() {
+fn truncated_conflict_list_still_shows_offending_operation() {
     // Each read of 1 needs a write of its own, and there is one too few.
     let script = "write 1 > info 1; ".repeat(9) + &["write 2; read nil > ok 1"; 10].join("; ");
-    let history = Brought::read(&edn(&script)).unwrap();
-    let page = Report { file: "", history: &history, judged: &history.judge(BUDGET), budget: BUDGET }.page();
-    let text: String = page.spans().map(|(_, text)| text).collect();
+    let history = ImportedHistory::read(&edn(&script)).unwrap();
+    let output =
+        Report { file: "", history: &history, judged: &history.check(BUDGET), budget: BUDGET }.render();
+    let text: String = output.spans().map(|(_, text)| text).collect();
     assert!(text.contains("8 earlier omitted; --format json lists all"), "{text}");
     assert!(text.contains("> line 57  process 28 get register, returned 1"), "{text}");
-    expect(&edn(&script), r#""completion_line":58,"offending":true"#);
+    assert_result(&edn(&script), r#""completion_line":58,"offending":true"#);
 }

@@ -1,9 +1,9 @@
-//! What reports read like.
+//! Integration tests of the report output formats.
 
-mod by_hand;
-mod explored;
-mod forms;
+mod ci_formats;
+mod explore;
+mod fixtures;
 mod histories;
-mod replayed;
+mod replay;
 mod report;
 mod zoo;

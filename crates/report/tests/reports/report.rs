@@ -1,53 +1,60 @@
-//! Reports on verdicts made by hand, held against what they should read like.
+//! Tests of the text and JSON reports on fixture verdicts.
 
-use crate::by_hand::{at, bounded, measured, subject, summary, unmet, verdict, violated};
+use crate::fixtures::{
+    at, bounded_summary, measured_verdict, subject, summary, unmet_verdict, verdict, violated_verdict,
+};
 use serde_json::Value;
+use whitewater_campaign::determinism::Difference;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
-use whitewater_campaign::twice::Difference;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
-use whitewater_report::entry::{Talk, entry};
 use whitewater_report::events;
-use whitewater_report::failure::{Shown, blocks};
-use whitewater_report::json::{Document, End, Env};
-use whitewater_report::line::Columns;
-use whitewater_report::trace::Form;
+use whitewater_report::failure::{TraceMode, failure_sections};
+use whitewater_report::run_json::{CommandSummary, Document, Env};
+use whitewater_report::scenario::{Verbosity, scenario_section};
+use whitewater_report::scenario_line::Columns;
+use whitewater_report::trace::TraceStyle;
 use whitewater_scenario::plan::Bound;
-use whitewater_sim::trace::{Record, What};
-use whitewater_sim::verdict::{Measured, Settling, Verdict};
+use whitewater_sim::trace::{Record, RecordKind};
+use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
 #[test]
-fn lines_stand_in_columns() {
-    let one = SeedRange::one(1);
+fn scenario_lines_are_aligned_in_columns() {
+    let single_seed = SeedRange::single(1);
     let many = SeedRange::new(1, 500).unwrap();
-    let (short, long) = (subject("a", one), subject("election/first-leader", many));
+    let (short, long) = (subject("a", single_seed), subject("election/first-leader", many));
     let columns = Columns::of([&short, &long]);
-    let first = columns.line(&short, &summary(one, vec![verdict(1)])).to_string();
-    let failed = summary(many, vec![violated(3), verdict(4)]);
+    let first = columns.line(&short, &summary(single_seed, vec![verdict(1)])).to_string();
+    let failed = summary(many, vec![violated_verdict(3), verdict(4)]);
     let second = columns.line(&long, &failed).to_string();
     assert_eq!(first, "PASS a                      seed 1\n");
     assert_eq!(second, "FAIL election/first-leader  seeds 1..500  failed in 1 of 2 runs\n");
-    let verbose = entry(&long, &failed, columns, Shown::Nothing, Talk::Verbose).to_string();
+    let verbose =
+        scenario_section(&long, &failed, columns, TraceMode::Nothing, Verbosity::Verbose).to_string();
     let counters = "     5 nodes, 4,620 steps, 2 leaders, 0 faults, 824 client commands\n";
     assert!(verbose.starts_with(&(second + counters)), "{verbose}");
 }
 
 #[test]
-fn a_scenario_that_cannot_be_run_says_why() {
-    let seeds = SeedRange::one(1);
+fn skipped_scenario_line_gives_the_reason() {
+    let seeds = SeedRange::single(1);
     let mut refused = Summary::new(seeds);
-    refused.refuse("noraft has no bug `x` to plant".to_owned());
+    refused.record_rejection("noraft has no bug `x` to plant".to_owned());
     let subject = subject("a", seeds);
     let line = Columns::of([&subject]).line(&subject, &refused).to_string();
     assert_eq!(line, "SKIP a  noraft has no bug `x` to plant\n");
 }
 
 #[test]
-fn a_violation_explains_itself_and_ends_in_a_line_to_paste() {
-    let seeds = SeedRange::one(7);
-    let text =
-        blocks(&subject("swarm", seeds), &summary(seeds, vec![violated(7)]), Shown::LastLines).to_string();
+fn violation_report_shows_facts_trace_and_reproduce_command() {
+    let seeds = SeedRange::single(7);
+    let text = failure_sections(
+        &subject("swarm", seeds),
+        &summary(seeds, vec![violated_verdict(7)]),
+        TraceMode::LastLines,
+    )
+    .to_string();
     let expected = "
 FAIL state machines diverged (state_machine_safety, §5.4.3)
   n1 applied [2] c1#1 (term 1) (step 61)
@@ -67,25 +74,29 @@ FAIL state machines diverged (state_machine_safety, §5.4.3)
 }
 
 #[test]
-fn the_trace_of_a_failure_says_what_was_done() {
-    let seeds = SeedRange::one(7);
-    let mut verdict = violated(7);
-    verdict.trace[19] = Record { what: What::Act, a: 1, ..verdict.trace[19] };
-    let text = blocks(&subject("swarm", seeds), &summary(seeds, vec![verdict]), Shown::LastLines).to_string();
+fn failure_trace_describes_timeline_actions() {
+    let seeds = SeedRange::single(7);
+    let mut verdict = violated_verdict(7);
+    verdict.trace[19] = Record { what: RecordKind::Act, a: 1, ..verdict.trace[19] };
+    let text =
+        failure_sections(&subject("swarm", seeds), &summary(seeds, vec![verdict]), TraceMode::LastLines)
+            .to_string();
     let line = "\n     0.020000s      20  --   action 1: crash n2   One falls.\n";
     assert!(text.contains(line), "{text}");
 }
 
-/// A record of something that happened to a node at a step, in so many milliseconds.
-fn record(step: u32, node: u8, what: What) -> Record {
+/// Returns a trace record for `node` at `step`, with a timestamp of `step` milliseconds.
+fn record(step: u32, node: u8, what: RecordKind) -> Record {
     let node = NodeId(node);
     Record { time: u64::from(step) * 1_000_000, step, node, what, ..verdict(1).trace[0] }
 }
 
-/// The sections of the trace of a failure: the first line and how many follow, for each.
-fn sections(verdict: Verdict) -> (String, Vec<(String, usize)>) {
-    let seeds = SeedRange::one(7);
-    let text = blocks(&subject("swarm", seeds), &summary(seeds, vec![verdict]), Shown::LastLines).to_string();
+/// Returns the failure report, and the heading and line count of each of its trace sections.
+fn trace_sections(verdict: Verdict) -> (String, Vec<(String, usize)>) {
+    let seeds = SeedRange::single(7);
+    let text =
+        failure_sections(&subject("swarm", seeds), &summary(seeds, vec![verdict]), TraceMode::LastLines)
+            .to_string();
     let mut sections: Vec<(String, usize)> = Vec::new();
     for line in text.lines() {
         match line.trim_start().split_once(' ') {
@@ -100,13 +111,14 @@ fn sections(verdict: Verdict) -> (String, Vec<(String, usize)>) {
 }
 
 #[test]
-fn the_steps_of_the_facts_are_shown_in_full_however_long_ago() {
-    let mut violated = violated(7);
-    violated.trace = vec![record(61, 4, What::Sent(Kind::RequestVoteReply)), record(61, 4, What::Syncing)];
-    violated.trace.extend((1_000..1_060).map(|step| record(step, 4, What::Applied)));
-    violated.trace.extend((1_060..1_100).map(|step| record(step, 4, What::Requested)));
+fn trace_excerpt_shows_old_violating_steps_in_full() {
+    let mut violated = violated_verdict(7);
+    violated.trace =
+        vec![record(61, 4, RecordKind::Sent(Kind::RequestVoteReply)), record(61, 4, RecordKind::Syncing)];
+    violated.trace.extend((1_000..1_060).map(|step| record(step, 4, RecordKind::Applied)));
+    violated.trace.extend((1_060..1_100).map(|step| record(step, 4, RecordKind::Requested)));
     violated.violation.as_mut().unwrap().at = at(2_000, 1_059);
-    let (text, sections) = sections(violated);
+    let (text, sections) = trace_sections(violated);
     assert!(text.contains("0.061000s      61  n5   -> n1  RequestVote reply term 1"), "{text}");
     assert!(text.contains("0.061000s      61  n5   waits for fsync"), "{text}");
     assert!(!text.contains("receives request"), "{text}");
@@ -114,31 +126,35 @@ fn the_steps_of_the_facts_are_shown_in_full_however_long_ago() {
 }
 
 #[test]
-fn what_the_nodes_that_are_named_did_comes_first() {
-    let others = |violated: &mut Verdict, one_in: u32| {
+fn trace_excerpt_prefers_nodes_involved_in_the_violation() {
+    let fill_trace = |violated: &mut Verdict, one_in: u32| {
         violated.trace = (100..200)
-            .map(|step| record(step, if step.is_multiple_of(one_in) { 4 } else { 2 }, What::Applied))
+            .map(|step| record(step, if step.is_multiple_of(one_in) { 4 } else { 2 }, RecordKind::Applied))
             .collect();
     };
-    let mut violated = violated(7);
-    others(&mut violated, 2);
-    let (text, of_named) = sections(violated.clone());
-    assert!(of_named[0].0.contains("Last 30 lines for n5 and the cluster"), "{text}");
+    let mut violated = violated_verdict(7);
+    fill_trace(&mut violated, 2);
+    let (text, filtered) = trace_sections(violated.clone());
+    assert!(filtered[0].0.contains("Last 30 lines for n5 and the cluster"), "{text}");
     assert!(!text.contains("  n3   applies"), "{text}");
-    others(&mut violated, 10);
-    let (text, of_all) = sections(violated);
-    assert_eq!(of_all[0].1, 30);
+    fill_trace(&mut violated, 10);
+    let (text, unfiltered) = trace_sections(violated);
+    assert_eq!(unfiltered[0].1, 30);
     assert!(
-        text.contains("  n3   applies") && !of_all[0].0.contains("n5"),
+        text.contains("  n3   applies") && !unfiltered[0].0.contains("n5"),
         "too few to fill the lines: {text}"
     );
 }
 
 #[test]
-fn an_unmet_expectation_shows_what_was_measured() {
+fn unmet_expectation_shows_the_measured_value() {
     let seeds = SeedRange::new(1, 9).unwrap();
-    let text = blocks(&subject("swarm", seeds), &summary(seeds, vec![unmet(5), unmet(4)]), Shown::LastLines)
-        .to_string();
+    let text = failure_sections(
+        &subject("swarm", seeds),
+        &summary(seeds, vec![unmet_verdict(5), unmet_verdict(4)]),
+        TraceMode::LastLines,
+    )
+    .to_string();
     let expected = "
 FAIL expectation not met, 2 runs
   expected `logs equal` at the end of the run, but it was false
@@ -150,26 +166,35 @@ FAIL expectation not met, 2 runs
 }
 
 #[test]
-fn a_run_that_went_on_after_a_broken_rule_shows_what_it_did_not_meet() {
-    let seeds = SeedRange::one(7);
-    let missed = |violation| {
-        let verdict = Verdict { expected: unmet(7).expected, violation, ..violated(7) };
-        let text = blocks(&subject("swarm", seeds), &summary(seeds, vec![verdict]), Shown::Nothing);
+fn unmet_expectations_are_listed_unless_a_violation_ended_the_run() {
+    let seeds = SeedRange::single(7);
+    let lists_unmet = |violation| {
+        let verdict = Verdict { expected: unmet_verdict(7).expected, violation, ..violated_verdict(7) };
+        let text =
+            failure_sections(&subject("swarm", seeds), &summary(seeds, vec![verdict]), TraceMode::Nothing);
         text.to_string().contains("  expected `logs equal` at the end of the run, but it was false\n")
     };
-    assert_eq!((missed(None), missed(violated(7).violation)), (true, false));
+    assert_eq!((lists_unmet(None), lists_unmet(violated_verdict(7).violation)), (true, false));
 }
 
 #[test]
-fn what_was_never_seen_over_all_seeds_is_named() {
+fn coverage_goal_met_by_no_seed_is_reported() {
     let seeds = SeedRange::new(1, 2).unwrap();
     let sometimes = |seed| {
-        let what = "sometimes truncated".to_owned();
-        let expected = vec![Measured { what, measured: "never".to_owned(), held: false, over_seeds: true }];
+        let name = "sometimes truncated".to_owned();
+        let expected = vec![ExpectationResult {
+            what: name,
+            measured: "never".to_owned(),
+            held: false,
+            over_seeds: true,
+        }];
         Verdict { expected, ..verdict(seed) }
     };
-    let text =
-        blocks(&subject("swarm", seeds), &summary(seeds, vec![sometimes(1), sometimes(2)]), Shown::Nothing);
+    let text = failure_sections(
+        &subject("swarm", seeds),
+        &summary(seeds, vec![sometimes(1), sometimes(2)]),
+        TraceMode::Nothing,
+    );
     let expected = "
 FAIL expectation over all seeds not met, 2 runs
   no run met `sometimes truncated`; this coverage goal may need more seeds
@@ -180,11 +205,11 @@ FAIL expectation over all seeds not met, 2 runs
 }
 
 #[test]
-fn a_bound_that_all_runs_together_do_not_keep_is_named() {
+fn exceeded_bound_over_all_seeds_is_reported() {
     let seeds = SeedRange::new(1, 2).unwrap();
-    let runs = || vec![measured(1, &[100, 200]), measured(2, &[300])];
-    let missed = bounded(seeds, Bound::AtMost(150_000_000), runs());
-    let text = blocks(&subject("swarm", seeds), &missed, Shown::Nothing).to_string();
+    let runs = || vec![measured_verdict(1, &[100, 200]), measured_verdict(2, &[300])];
+    let exceeded = bounded_summary(seeds, Bound::AtMost(150_000_000), runs());
+    let text = failure_sections(&subject("swarm", seeds), &exceeded, TraceMode::Nothing).to_string();
     let expected = "
 FAIL expectation over all seeds not met, 2 runs
   expected election time p50 at most 150.0ms, measured 201.3ms (samples: 3)
@@ -193,49 +218,52 @@ FAIL expectation over all seeds not met, 2 runs
 ";
     assert_eq!(text, expected);
     let subject = subject("swarm", seeds);
-    let line = Columns::of([&subject]).line(&subject, &missed).to_string();
+    let line = Columns::of([&subject]).line(&subject, &exceeded).to_string();
     assert_eq!(line, "FAIL swarm  seeds 1..2  expectation over all seeds not met\n");
-    let kept = bounded(seeds, Bound::AtMost(250_000_000), runs());
-    assert!(blocks(&subject, &kept, Shown::Nothing).is_empty());
+    let within_bound = bounded_summary(seeds, Bound::AtMost(250_000_000), runs());
+    assert!(failure_sections(&subject, &within_bound, TraceMode::Nothing).is_empty());
 }
 
 #[test]
-fn each_measure_has_a_line_and_a_lone_run_says_what_was_drawn() {
-    let text = |seeds: SeedRange, verdicts, talk| {
+fn verbose_output_shows_measures_and_single_run_drawn_values() {
+    let text = |seeds: SeedRange, verdicts, verbosity| {
         let (subject, summary) = (subject("swarm", seeds), summary(seeds, verdicts));
         let columns = Columns::of([&subject]);
-        let text = entry(&subject, &summary, columns, Shown::LastLines, talk).to_string();
+        let text = scenario_section(&subject, &summary, columns, TraceMode::LastLines, verbosity).to_string();
         text.lines().skip(1).map(|line| line.trim_start().to_owned()).collect::<Vec<_>>()
     };
-    let one = |talk| text(SeedRange::one(1), vec![measured(1, &[150, 250])], talk);
+    let single_run =
+        |verbosity| text(SeedRange::single(1), vec![measured_verdict(1, &[150, 250])], verbosity);
     let election =
         "election time  p50 150.9ms  p90 250.0ms  p99 250.0ms  max 250.0ms  mean 200.0ms  2 samples";
-    for talk in [Talk::Quiet, Talk::Normal, Talk::Alone] {
-        assert_eq!(one(talk), Vec::<String>::new());
+    for verbosity in [Verbosity::Quiet, Verbosity::Normal, Verbosity::Alone] {
+        assert_eq!(single_run(verbosity), Vec::<String>::new());
     }
     let drawn = "drawn values: chaos[0].swarm disabled (crash, ring)";
-    assert_eq!(one(Talk::Verbose)[1..4], ["faults: crash 2, ring 1", election, drawn]);
+    assert_eq!(single_run(Verbosity::Verbose)[1..4], ["faults: crash 2, ring 1", election, drawn]);
     let seeds = SeedRange::new(1, 2).unwrap();
-    let many = text(seeds, vec![measured(1, &[150]), measured(2, &[250])], Talk::Verbose);
+    let many =
+        text(seeds, vec![measured_verdict(1, &[150]), measured_verdict(2, &[250])], Verbosity::Verbose);
     assert_eq!(many[1..3], ["faults: crash 4, ring 2", election]);
     assert!(!many.iter().any(|line| line.starts_with("drawn")), "{many:?}");
 }
 
 #[test]
-fn a_run_in_which_no_progress_was_possible_says_so() {
+fn scenario_line_reports_skipped_liveness_check() {
     let seeds = SeedRange::new(1, 2).unwrap();
-    let stuck = Verdict { settling: Settling::Impossible, ..verdict(2) };
+    let unrecoverable = Verdict { settling: RecoveryOutcome::Impossible, ..verdict(2) };
     let subject = subject("swarm", seeds);
-    let line = Columns::of([&subject]).line(&subject, &summary(seeds, vec![verdict(1), stuck])).to_string();
+    let line =
+        Columns::of([&subject]).line(&subject, &summary(seeds, vec![verdict(1), unrecoverable])).to_string();
     assert_eq!(line, "PASS swarm  seeds 1..2  liveness check skipped in 1 of 2 runs\n");
 }
 
 #[test]
-fn nondeterminism_names_the_first_step_that_differs() {
-    let seeds = SeedRange::one(3);
+fn nondeterminism_report_names_first_diverging_step() {
+    let seeds = SeedRange::single(3);
     let mut summary = summary(seeds, vec![verdict(3)]);
     summary.add_difference(Difference { seed: 3, step: Some(1_200), digests: (1, 2) });
-    let text = blocks(&subject("swarm", seeds), &summary, Shown::LastLines).to_string();
+    let text = failure_sections(&subject("swarm", seeds), &summary, TraceMode::LastLines).to_string();
     let expected = "
 FAIL system is nondeterministic
   two runs of seed 3 diverge at step 1,200
@@ -248,22 +276,26 @@ FAIL system is nondeterministic
 }
 
 #[test]
-fn nothing_is_said_where_nothing_went_wrong() {
-    let seeds = SeedRange::one(3);
+fn passing_run_has_no_failure_section() {
+    let seeds = SeedRange::single(3);
     assert!(
-        blocks(&subject("swarm", seeds), &summary(seeds, vec![verdict(3)]), Shown::All(Form::Full))
-            .is_empty()
+        failure_sections(
+            &subject("swarm", seeds),
+            &summary(seeds, vec![verdict(3)]),
+            TraceMode::All(TraceStyle::Full)
+        )
+        .is_empty()
     );
 }
 
 #[test]
-fn the_document_holds_every_number_and_no_seed_is_rounded() {
-    let seeds = SeedRange::one(u64::MAX);
-    let (subject, summary) = (subject("swarm", seeds), summary(seeds, vec![violated(u64::MAX)]));
+fn run_json_has_all_results_and_keeps_large_seeds_exact() {
+    let seeds = SeedRange::single(u64::MAX);
+    let (subject, summary) = (subject("swarm", seeds), summary(seeds, vec![violated_verdict(u64::MAX)]));
     let document = |threads| {
         let env = Env { version: "0.1.0", threads, elapsed_ms: 5 };
-        let end = End::new(std::slice::from_ref(&summary), false, 1, env);
-        Document::new(&[(&subject, &summary)], Shown::All(Form::Short), end).text()
+        let end = CommandSummary::new(std::slice::from_ref(&summary), false, 1, env);
+        Document::new(&[(&subject, &summary)], TraceMode::All(TraceStyle::Short), end).to_json()
     };
     let value: Value = serde_json::from_str(&document(2)).unwrap();
     assert_eq!(value.pointer("/format"), Some(&Value::from("whitewater/run")));
@@ -286,13 +318,14 @@ fn the_document_holds_every_number_and_no_seed_is_rounded() {
 }
 
 #[test]
-fn the_document_holds_what_was_measured_and_how_bounds_fared() {
+fn run_json_includes_measurements_and_bound_results() {
     let seeds = SeedRange::new(1, 2).unwrap();
-    let stalled = Verdict { settling: Settling::Stalled, ..measured(2, &[300]) };
-    let summary = bounded(seeds, Bound::AtMost(150_000_000), vec![measured(1, &[100, 200]), stalled]);
+    let stalled = Verdict { settling: RecoveryOutcome::Stalled, ..measured_verdict(2, &[300]) };
+    let summary =
+        bounded_summary(seeds, Bound::AtMost(150_000_000), vec![measured_verdict(1, &[100, 200]), stalled]);
     let env = Env { version: "0.1.0", threads: 1, elapsed_ms: 5 };
-    let end = End::new(std::slice::from_ref(&summary), false, 3, env);
-    let text = Document::new(&[(&subject("swarm", seeds), &summary)], Shown::Nothing, end).text();
+    let end = CommandSummary::new(std::slice::from_ref(&summary), false, 3, env);
+    let text = Document::new(&[(&subject("swarm", seeds), &summary)], TraceMode::Nothing, end).to_json();
     let value: Value = serde_json::from_str(&text).unwrap();
     let scenario = &value["scenarios"][0];
     let measure = &scenario["measures"][0];
@@ -309,34 +342,37 @@ fn the_document_holds_what_was_measured_and_how_bounds_fared() {
 }
 
 #[test]
-fn an_expectation_is_judged_when_all_runs_are_done() {
-    let held = |wanted: &str, held: &[bool], over_seeds| {
-        let seeds: SeedRange = wanted.parse().unwrap();
-        let run = |(seed, &held): (u64, &bool)| {
+fn expectation_result_is_null_until_all_runs_finish() {
+    let result_of = |seed_range: &str, result_of: &[bool], over_seeds| {
+        let seeds: SeedRange = seed_range.parse().unwrap();
+        let run = |(seed, &passed): (u64, &bool)| {
             let (what, measured) = ("something".to_owned(), String::new());
-            Verdict { expected: vec![Measured { what, measured, held, over_seeds }], ..verdict(seed) }
+            Verdict {
+                expected: vec![ExpectationResult { what, measured, held: passed, over_seeds }],
+                ..verdict(seed)
+            }
         };
-        let summary = summary(seeds, (1..).zip(held).map(run).collect());
+        let summary = summary(seeds, (1..).zip(result_of).map(run).collect());
         let env = Env { version: "0.1.0", threads: 1, elapsed_ms: 5 };
-        let end = End::new(&[], false, 0, env);
-        let text = Document::new(&[(&subject("swarm", seeds), &summary)], Shown::Nothing, end).text();
+        let end = CommandSummary::new(&[], false, 0, env);
+        let text = Document::new(&[(&subject("swarm", seeds), &summary)], TraceMode::Nothing, end).to_json();
         let value: Value = serde_json::from_str(&text).unwrap();
         value["scenarios"][0]["expectations"][0]["held"].as_bool()
     };
-    assert_eq!(held("1..2", &[true, false], false), Some(false));
-    assert_eq!(held("1..2", &[true, false], true), Some(true));
-    assert_eq!(held("1..2", &[false, false], true), Some(false));
-    assert_eq!(held("1..3", &[true, false], true), None, "a run is missing");
-    assert_eq!(held("1..1", &[false], true), None, "one seed is no campaign");
+    assert_eq!(result_of("1..2", &[true, false], false), Some(false));
+    assert_eq!(result_of("1..2", &[true, false], true), Some(true));
+    assert_eq!(result_of("1..2", &[false, false], true), Some(false));
+    assert_eq!(result_of("1..3", &[true, false], true), None, "a run is missing");
+    assert_eq!(result_of("1..1", &[false], true), None, "one seed is no campaign");
 }
 
 #[test]
-fn events_are_a_header_a_line_for_each_record_and_the_verdict() {
-    let mut violated = violated(7);
-    violated.trace[0] = Record { what: What::Act, a: 1, ..violated.trace[0] };
+fn event_stream_has_header_one_line_per_record_and_verdict() {
+    let mut violated = violated_verdict(7);
+    violated.trace[0] = Record { what: RecordKind::Act, a: 1, ..violated.trace[0] };
     violated.trace[1] = Record { cause: 1, ..violated.trace[1] };
     violated.trace[2] = Record { cause: 3, ..violated.trace[2] };
-    let lines: Vec<String> = events::lines(&subject("swarm", SeedRange::one(7)), &violated).collect();
+    let lines: Vec<String> = events::lines(&subject("swarm", SeedRange::single(7)), &violated).collect();
     assert_eq!(lines.len(), 42);
     let expected = [
         r#"{"format":"whitewater/events","version":1,"line":"header","scenario":"swarm","seed":"7","system":"whitewater","bug":null,"nodes":5}"#,

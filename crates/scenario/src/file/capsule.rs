@@ -1,6 +1,6 @@
-//! The record of a capsule: what a run of its scenario found.
+//! The failure recorded in a capsule (a saved failing run).
 
-use crate::duration::{Shown, Time};
+use crate::duration::{DisplayDuration, Time};
 use crate::file::names::PropertyName;
 use crate::syntax::json::Json;
 use schemars::JsonSchema;
@@ -9,10 +9,14 @@ use std::fmt;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 
+#[doc(hidden)]
+pub use crate::compat::scenario_capsule::*;
+
 /// The failure recorded in a capsule (a saved failing run).
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `property`, `step` and `digest`")]
-pub struct Found {
+#[schemars(rename = "Found")]
+pub struct RecordedFailure {
     /// The property that was violated.
     #[serde(deserialize_with = "property")]
     #[schemars(with = "PropertyName")]
@@ -64,8 +68,8 @@ pub struct ShrunkFrom {
 }
 
 impl ShrunkFrom {
-    fn json(&self) -> Json {
-        let mut json = Json::Object(vec![("scenario".to_owned(), Json::text(&self.scenario))]);
+    fn to_json(&self) -> Json {
+        let mut json = Json::Object(vec![("scenario".to_owned(), Json::string(&self.scenario))]);
         let numbers =
             [("seed", self.seed), ("steps", self.steps), ("faults", self.faults), ("nodes", self.nodes)];
         numbers.into_iter().for_each(|(name, number)| json.push(name, Json::Leaf(number.to_string())));
@@ -73,48 +77,49 @@ impl ShrunkFrom {
     }
 }
 
-impl Found {
-    /// How a fact about an unmet expectation begins.
-    pub const EXPECTED: &str = "expected ";
+impl RecordedFailure {
+    /// The prefix of a fact that reports an unmet expectation.
+    pub const EXPECTATION_PREFIX: &str = "expected ";
 
     /// Returns true if the recorded failure is an unmet expectation of the scenario.
     #[must_use]
     pub fn is_unmet_expectation(&self) -> bool {
-        self.property == Property::Progress && self.facts.iter().any(|fact| fact.starts_with(Self::EXPECTED))
+        self.property == Property::Progress
+            && self.facts.iter().any(|fact| fact.starts_with(Self::EXPECTATION_PREFIX))
     }
 
-    /// The record as JSON, for a file.
-    pub(crate) fn json(&self) -> Json {
+    /// Serializes the failure for a capsule's `found` field.
+    pub(crate) fn to_json(&self) -> Json {
         let mut json = Json::Object(Vec::new());
-        json.push("property", Json::text(self.property.name()));
+        json.push("property", Json::string(self.property.name()));
         json.push("step", Json::Leaf(self.step.to_string()));
         let optional = [
-            ("time", self.time.map(|time| Shown(time).to_string())),
+            ("time", self.time.map(|time| DisplayDuration(time).to_string())),
             ("digest", Some(format!("{:#018x}", self.digest))),
             ("version", self.version.clone()),
             ("system", self.system.clone()),
         ];
         for (name, value) in optional {
-            value.iter().for_each(|value| json.push(name, Json::text(value)));
+            value.iter().for_each(|value| json.push(name, Json::string(value)));
         }
-        self.shrunk_from.iter().for_each(|from| json.push("shrunk_from", from.json()));
+        self.shrunk_from.iter().for_each(|origin| json.push("shrunk_from", origin.to_json()));
         if !self.facts.is_empty() {
-            json.push("facts", Json::List(self.facts.iter().map(|fact| Json::text(fact)).collect()));
+            json.push("facts", Json::List(self.facts.iter().map(|fact| Json::string(fact)).collect()));
         }
-        self.ladder.iter().for_each(|ladder| json.push("ladder", Json::text(ladder)));
+        self.ladder.iter().for_each(|ladder| json.push("ladder", Json::string(ladder)));
         json
     }
 }
 
-/// Returns true if a text is a version such as `1.2.3`, perhaps with a suffix.
+/// Returns true if `text` is a version such as `1.2.3`, with an optional suffix.
 pub(crate) fn is_version(text: &str) -> bool {
-    let (numbers, word) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
-    let number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    let in_a_word = |byte: u8| byte.is_ascii_alphanumeric() || b".+-".contains(&byte);
+    let (numbers, suffix) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
+    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    let is_suffix_byte = |byte: u8| byte.is_ascii_alphanumeric() || b".+-".contains(&byte);
     numbers.split('.').count() == 3
-        && numbers.split('.').all(number)
-        && word.len() != 1
-        && word.bytes().all(in_a_word)
+        && numbers.split('.').all(is_number)
+        && suffix.len() != 1
+        && suffix.bytes().all(is_suffix_byte)
 }
 
 fn property<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Property, D::Error> {
@@ -141,8 +146,8 @@ impl Visitor<'_> for DigestVisitor {
     fn visit_str<E: de::Error>(self, text: &str) -> Result<u64, E> {
         let digits = text.strip_prefix("0x").filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
         let digest = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
-        let short = digest.filter(|_| text.len() <= "0x".len() + 16);
-        short.ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))
+        let bounded = digest.filter(|_| text.len() <= "0x".len() + 16);
+        bounded.ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))
     }
 }
 
@@ -151,12 +156,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_have_three_numbers() {
-        for right in ["0.1.0", "10.20.30", "1.0.0-rc.1", "1.0.0+a-b"] {
-            assert!(is_version(right), "{right}");
+    fn version_requires_three_numeric_components() {
+        for valid in ["0.1.0", "10.20.30", "1.0.0-rc.1", "1.0.0+a-b"] {
+            assert!(is_version(valid), "{valid}");
         }
-        for wrong in ["", "1", "1.0", "1.0.0.0", "1..0", "v1.0.0", "1.0.0-", "1.0.0 ", "1.0.x", "1.0.0-é"] {
-            assert!(!is_version(wrong), "{wrong}");
+        for invalid in ["", "1", "1.0", "1.0.0.0", "1..0", "v1.0.0", "1.0.0-", "1.0.0 ", "1.0.x", "1.0.0-é"]
+        {
+            assert!(!is_version(invalid), "{invalid}");
         }
     }
 }

@@ -1,9 +1,9 @@
-//! Clients in a scenario file: how many there are, how often they send requests, and what they ask for.
+//! Client groups in a scenario file: their size, request rate and mix of operations.
 
 use crate::duration::Time;
-use crate::file::distribution::Spread;
-use crate::file::draw::{Draw, Drawing};
+use crate::file::distribution::DistributionSpec;
 use crate::file::probability::Probability;
+use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::model::plan::{ClientPlan, Pace};
 use crate::random::draws::Chance;
 use crate::syntax::path::Path;
@@ -19,58 +19,58 @@ use serde::Deserialize;
 ))]
 pub(crate) struct Clients {
     /// The number of clients.
-    pub(crate) count: Draw<u64>,
+    pub(crate) count: MaybeRandom<u64>,
     /// Open loop: the interval between a client's requests, regardless of responses.
-    pub(crate) every: Option<Spread>,
+    pub(crate) every: Option<DistributionSpec>,
     /// Closed loop: the delay between a response and the client's next request.
-    pub(crate) think: Option<Spread>,
+    pub(crate) think: Option<DistributionSpec>,
     /// The number of keys. Default: 4.
     #[serde(default = "keys")]
     #[schemars(schema_with = "crate::file::schema::keys")]
-    pub(crate) keys: Draw<u64>,
+    pub(crate) keys: MaybeRandom<u64>,
     /// The probability that a request is a read. Default: 0.25.
     #[serde(default = "reads")]
-    pub(crate) reads: Draw<Probability>,
+    pub(crate) reads: MaybeRandom<Probability>,
     /// The probability that a request goes to the first (hot) key. Other requests choose uniformly among all
     /// keys. Default: 0.
-    pub(crate) skew: Option<Draw<Probability>>,
+    pub(crate) skew: Option<MaybeRandom<Probability>>,
     /// How long a client waits for a response before it retries on another node. Default: 500ms.
     #[serde(default = "timeout")]
-    pub(crate) timeout: Draw<Time>,
+    pub(crate) timeout: MaybeRandom<Time>,
 }
 
-fn keys() -> Draw<u64> {
-    Draw::Plain(4)
+fn keys() -> MaybeRandom<u64> {
+    MaybeRandom::Plain(4)
 }
 
-fn reads() -> Draw<Probability> {
-    Draw::Plain(Probability::per_billion(250_000_000))
+fn reads() -> MaybeRandom<Probability> {
+    MaybeRandom::Plain(Probability::per_billion(250_000_000))
 }
 
-fn timeout() -> Draw<Time> {
-    Draw::Plain(Time(500_000_000))
+fn timeout() -> MaybeRandom<Time> {
+    MaybeRandom::Plain(Time(500_000_000))
 }
 
 impl Clients {
-    /// The clients in one run, with their open values drawn.
-    pub(crate) fn resolve(&self, d: &mut Drawing, path: &Path<'_>) -> ClientPlan {
+    /// Converts the group for one run, sampling its random values.
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> ClientPlan {
         let skew = self.skew.as_ref();
         ClientPlan {
-            count: d.value(&path.field("count"), &self.count) as u32,
-            pace: self.pace(d, path),
-            keys: d.value(&path.field("keys"), &self.keys) as u32,
-            reads: d.value(&path.field("reads"), &self.reads).chance(),
-            skew: skew.map_or(Chance::NEVER, |skew| d.value(&path.field("skew"), skew).chance()),
-            timeout: d.value(&path.field("timeout"), &self.timeout).0,
+            count: sampler.sample(&path.field("count"), &self.count) as u32,
+            pace: self.resolve_pace(sampler, path),
+            keys: sampler.sample(&path.field("keys"), &self.keys) as u32,
+            reads: sampler.sample(&path.field("reads"), &self.reads).to_chance(),
+            skew: skew.map_or(Chance::NEVER, |skew| sampler.sample(&path.field("skew"), skew).to_chance()),
+            timeout: sampler.sample(&path.field("timeout"), &self.timeout).0,
         }
     }
 
-    fn pace(&self, d: &mut Drawing, path: &Path<'_>) -> Pace {
+    fn resolve_pace(&self, sampler: &mut Sampler, path: &Path<'_>) -> Pace {
         match (&self.every, &self.think) {
-            (Some(every), _) => Pace::Every(every.resolve(d, &path.field("every"))),
+            (Some(every), _) => Pace::Every(every.resolve(sampler, &path.field("every"))),
             (None, think) => {
                 let think = think.as_ref().expect("clients without either pace were refused");
-                Pace::Think(think.resolve(d, &path.field("think")))
+                Pace::Think(think.resolve(sampler, &path.field("think")))
             }
         }
     }

@@ -1,9 +1,9 @@
 //! Predicates in a scenario file. They may name the markers of `whitewater_check`.
 //!
-//! A wrong predicate is kept with its mistake. So `check` can report the mistake at its place in the string, together
-//! with all other mistakes.
+//! An invalid predicate is stored with its syntax error, so that validation can report the exact
+//! position inside the string along with all other errors.
 
-use crate::predicate::{self, Compare, Group, Mistake, Predicate};
+use crate::predicate::{self, CompareOp, Group, Predicate, SyntaxError};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::markers::Marker;
@@ -14,9 +14,9 @@ pub fn marker_names() -> Vec<&'static str> {
     Marker::ALL.iter().map(|marker| marker.name()).collect()
 }
 
-/// A predicate, or what is wrong with its text.
+/// A parsed predicate, or its syntax error.
 #[derive(Clone, Debug)]
-pub(crate) struct Condition(pub(crate) Result<predicate::Condition, Mistake>);
+pub(crate) struct Condition(pub(crate) Result<predicate::Condition, SyntaxError>);
 
 impl Condition {
     pub(crate) fn parsed(&self) -> &predicate::Condition {
@@ -24,7 +24,7 @@ impl Condition {
     }
 
     /// The condition, if a [`Predicate`] can represent it.
-    pub(crate) fn basic(&self) -> Option<Predicate> {
+    pub(crate) fn as_predicate(&self) -> Option<Predicate> {
         self.parsed().as_predicate().cloned()
     }
 
@@ -33,9 +33,9 @@ impl Condition {
         Some(self.parsed()).filter(|parsed| parsed.as_predicate().is_none()).cloned()
     }
 
-    /// The predicate of a trigger. If an annotation decides instead, it is always true.
-    pub(crate) fn predicate(&self) -> Predicate {
-        self.basic().unwrap_or(Predicate::Count(Group::Up, Compare::AtLeast, 0))
+    /// The predicate for a trigger. It is always true if the real condition is in an annotation.
+    pub(crate) fn trigger_predicate(&self) -> Predicate {
+        self.as_predicate().unwrap_or(Predicate::Count(Group::Up, CompareOp::AtLeast, 0))
     }
 }
 

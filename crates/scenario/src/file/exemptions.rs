@@ -43,18 +43,20 @@ impl KnownFailure {
     }
 }
 
-/// Replaces the exemptions of a file. The system's own waivers are left out: it declares them on every run.
+/// Replaces a file's exemptions. Omits the system's own waivers, which it declares on every run.
 pub(crate) fn write_exemptions(file: &mut Json, exemptions: &Exemptions) {
-    let entry = |values: [&str; 3]| {
+    let entry_json = |values: [&str; 3]| {
         let fields =
             ["property", "cause", "reason"].into_iter().zip(values).filter(|(_, text)| !text.is_empty());
-        Json::Object(fields.map(|(name, text)| (name.to_owned(), Json::text(text))).collect())
+        Json::Object(fields.map(|(name, text)| (name.to_owned(), Json::string(text))).collect())
     };
-    let waivers = exemptions.waivers().iter().filter(|one| one.source != Source::System);
-    let waivers: Vec<Json> = waivers.map(|one| entry([one.property.name(), "", &one.reason])).collect();
+    let waivers = exemptions.waivers().iter().filter(|waiver| waiver.source != Source::System);
+    let waivers: Vec<Json> =
+        waivers.map(|waiver| entry_json([waiver.property.name(), "", &waiver.reason])).collect();
     let known = exemptions.known_failures().iter();
-    let known =
-        known.map(|one| entry([one.cause.property().name(), one.cause.text(), &one.reason])).collect();
+    let known = known
+        .map(|failure| entry_json([failure.cause.property().name(), failure.cause.text(), &failure.reason]))
+        .collect();
     for (name, entries) in [("waivers", waivers), ("known_failures", known)] {
         file.remove(name);
         if !entries.is_empty() {

@@ -1,13 +1,14 @@
-//! Messages in a scenario file: `{"kind": "append_entries", "from": "n1", "to": ["n2", "n3"], "nth": 2}`.
+//! Message filters in a scenario file:
+//! `{"kind": "append_entries", "from": "n1", "to": ["n2", "n3"], "nth": 2}`.
 //!
-//! The kinds of the paper are in lower case. The name of another message begins with a capital letter, such as `PreVote`.
+//! Message types from the Raft paper are lowercase. All others are capitalised, like `PreVote`.
 
 use crate::duration::Time;
-use crate::file::draw::{Draw, Drawing};
-use crate::file::target::Aim;
+use crate::file::random_value::{MaybeRandom, Sampler};
+use crate::file::target::TargetSpec;
 use crate::model::plan;
 use crate::syntax::path::Path;
-use crate::syntax::suggest::distance;
+use crate::syntax::suggest::edit_distance;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
@@ -18,51 +19,53 @@ use whitewater_check::observe::{self, MessageName};
 /// when the action runs: `"from": "leader"` keeps matching that node after it steps down.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a message filter (`{}` matches every message)")]
-pub(crate) struct MessagePick {
+#[schemars(rename = "MessagePick")]
+pub(crate) struct MessageFilter {
     /// The message type.
     pub(crate) kind: Option<MessageKind>,
     /// The senders.
-    pub(crate) from: Option<Aim>,
+    pub(crate) from: Option<TargetSpec>,
     /// The receivers.
-    pub(crate) to: Option<Aim>,
+    pub(crate) to: Option<TargetSpec>,
     /// The term in the message.
-    pub(crate) term: Option<Draw<u64>>,
+    pub(crate) term: Option<MaybeRandom<u64>>,
     /// Select only the nth match, counted from 1.
-    pub(crate) nth: Option<Draw<u64>>,
+    pub(crate) nth: Option<MaybeRandom<u64>>,
     /// Select the nth match and all later ones. Cannot be combined with `nth`.
-    pub(crate) from_nth: Option<Draw<u64>>,
+    pub(crate) from_nth: Option<MaybeRandom<u64>>,
 }
 
 /// The arguments of `delay` and `duplicate`: a message filter and a latency. Omitted fields match anything.
 /// Roles are resolved once, when the action runs.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a message filter with `takes`")]
-pub(crate) struct Timed {
+#[schemars(rename = "Timed")]
+pub(crate) struct TimedFilter {
     /// The message type.
     pub(crate) kind: Option<MessageKind>,
     /// The senders.
-    pub(crate) from: Option<Aim>,
+    pub(crate) from: Option<TargetSpec>,
     /// The receivers.
-    pub(crate) to: Option<Aim>,
+    pub(crate) to: Option<TargetSpec>,
     /// The term in the message.
-    pub(crate) term: Option<Draw<u64>>,
+    pub(crate) term: Option<MaybeRandom<u64>>,
     /// Select only the nth match, counted from 1.
-    pub(crate) nth: Option<Draw<u64>>,
+    pub(crate) nth: Option<MaybeRandom<u64>>,
     /// Select the nth match and all later ones. Cannot be combined with `nth`.
-    pub(crate) from_nth: Option<Draw<u64>>,
+    pub(crate) from_nth: Option<MaybeRandom<u64>>,
     /// The latency of the delayed message, or of the copy.
-    pub(crate) takes: Draw<Time>,
+    pub(crate) takes: MaybeRandom<Time>,
 }
 
-impl Timed {
-    /// The messages that the act is about.
-    pub(crate) fn pick(&self) -> MessagePick {
+impl TimedFilter {
+    /// The message filter without the latency.
+    pub(crate) fn filter(&self) -> MessageFilter {
         let Self { kind, from, to, term, nth, from_nth, .. } = self.clone();
-        MessagePick { kind, from, to, term, nth, from_nth }
+        MessageFilter { kind, from, to, term, nth, from_nth }
     }
 }
 
-/// A kind of message: one of the paper's, or the name that the system gives its message.
+/// A message type: either from the Raft paper, or specific to the system under test.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MessageKind(observe::Kind);
 
@@ -90,8 +93,9 @@ impl MessageKind {
     pub(crate) fn likely_typo(self) -> Option<(String, &'static str)> {
         let observe::Kind::Named(name) = self.0 else { return None };
         let name = name.text();
-        let meant = COMMON_KINDS.iter().find(|known| distance(name, &known.replace('_', "")) <= 1)?;
-        (!COMMON_KINDS.contains(&name)).then(|| (name.to_owned(), *meant))
+        let suggestion =
+            COMMON_KINDS.iter().find(|known| edit_distance(name, &known.replace('_', "")) <= 1)?;
+        (!COMMON_KINDS.contains(&name)).then(|| (name.to_owned(), *suggestion))
     }
 }
 
@@ -110,11 +114,11 @@ impl Visitor<'_> for KindVisitor {
         f.write_str("a message type such as \"append_entries\"")
     }
 
-    fn visit_str<E: de::Error>(self, word: &str) -> Result<MessageKind, E> {
-        if !MessageName::is_valid(word) {
-            return Kind::deserialize(word.into_deserializer()).map(|kind| MessageKind(kind.observed()));
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<MessageKind, E> {
+        if !MessageName::is_valid(text) {
+            return Kind::deserialize(text.into_deserializer()).map(|kind| MessageKind(kind.to_observed()));
         }
-        let name = MessageName::new(word).map(observe::Kind::Named);
+        let name = MessageName::new(text).map(observe::Kind::Named);
         name.map(MessageKind)
             .ok_or_else(|| E::custom("too many distinct custom message types in this process"))
     }
@@ -138,35 +142,41 @@ pub(crate) enum Kind {
     Other,
 }
 
-impl MessagePick {
-    /// The messages in one run, with the open values drawn.
-    pub(crate) fn resolve(&self, drawing: &mut Drawing, path: &Path<'_>) -> plan::Messages {
-        let mut number =
-            |name, draw: &Option<Draw<u64>>| draw.as_ref().map(|draw| drawing.value(&path.field(name), draw));
-        let whom = |aim: Option<Aim>| aim.map_or(plan::Target::All, |aim| aim.0);
-        let mut messages = plan::Messages::default();
-        (messages.kind, messages.term) = (self.kind.map(|kind| kind.0), number("term", &self.term));
-        (messages.from, messages.to) = (whom(self.from), whom(self.to));
-        messages.nth = match (number("nth", &self.nth), number("from_nth", &self.from_nth)) {
+impl MessageFilter {
+    /// Converts the filter for one run, sampling its random values.
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> plan::MessageSelector {
+        let mut sample = |name, spec: &Option<MaybeRandom<u64>>| {
+            spec.as_ref().map(|spec| sampler.sample(&path.field(name), spec))
+        };
+        let to_target = |spec: Option<TargetSpec>| spec.map_or(plan::Target::All, |spec| spec.0);
+        let mut selector = plan::MessageSelector::default();
+        (selector.kind, selector.term) = (self.kind.map(|kind| kind.0), sample("term", &self.term));
+        (selector.from, selector.to) = (to_target(self.from), to_target(self.to));
+        selector.nth = match (sample("nth", &self.nth), sample("from_nth", &self.from_nth)) {
             (Some(nth), _) => plan::Nth::Only(nth as u32),
             (None, Some(nth)) => plan::Nth::From(nth as u32),
             (None, None) => plan::Nth::Every,
         };
-        messages
+        selector
     }
 
-    /// The act that does this to the messages.
-    pub(crate) fn act(&self, drawing: &mut Drawing, path: &Path<'_>, how: plan::Interference) -> plan::Act {
-        let messages = self.resolve(drawing, path);
-        match messages.pick() {
-            Some(pick) => plan::Act::Intercept(pick, how),
-            None => plan::Act::Traffic(plan::Traffic::Intercept(messages, how)),
+    /// Builds the action that applies `interference` to the matching messages.
+    pub(crate) fn to_action(
+        &self,
+        sampler: &mut Sampler,
+        path: &Path<'_>,
+        interference: plan::Interference,
+    ) -> plan::Action {
+        let selector = self.resolve(sampler, path);
+        match selector.to_filter() {
+            Some(filter) => plan::Action::Intercept(filter, interference),
+            None => plan::Action::Traffic(plan::TrafficAction::Intercept(selector, interference)),
         }
     }
 }
 
 impl Kind {
-    /// The name of a kind of message in a file.
+    /// The name of a message type in a scenario file.
     pub(crate) fn name(kind: observe::Kind) -> &'static str {
         match kind {
             observe::Kind::RequestVote => "request_vote",
@@ -179,7 +189,7 @@ impl Kind {
         }
     }
 
-    fn observed(self) -> observe::Kind {
+    fn to_observed(self) -> observe::Kind {
         match self {
             Self::RequestVote => observe::Kind::RequestVote,
             Self::RequestVoteReply => observe::Kind::RequestVoteReply,

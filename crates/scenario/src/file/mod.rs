@@ -1,7 +1,8 @@
-//! A scenario file as it is written: the types that the JSON reader fills, with defaults.
+//! The deserialized form of a scenario file, with its defaults.
 //!
-//! Enums are tagged from outside and unknown fields are refused, so that every error has a place and a name. Only the
-//! form of each value is checked here. `check` judges what the values mean, and `resolve` makes a plan of them.
+//! Enums are externally tagged and unknown fields are rejected, so that every error has a position
+//! and a name. Only the shape of each value is checked here. The `validate` module checks the
+//! semantics, and `resolve` builds a plan.
 
 pub(crate) mod action;
 pub mod capsule;
@@ -9,32 +10,32 @@ pub(crate) mod clients;
 pub(crate) mod condition;
 pub(crate) mod decimal;
 pub(crate) mod distribution;
-pub(crate) mod draw;
 pub(crate) mod exemptions;
 pub(crate) mod expect;
 pub(crate) mod message;
 pub(crate) mod names;
 pub(crate) mod option_value;
 pub(crate) mod probability;
+pub(crate) mod random_value;
 pub(crate) mod rate;
 pub(crate) mod resolve;
-pub(crate) mod resolved;
 pub(crate) mod schema;
 pub(crate) mod system;
 pub(crate) mod target;
 pub(crate) mod to_json;
+pub(crate) mod write_resolved;
 
 use crate::duration::Time;
-use crate::file::action::Act;
-use crate::file::capsule::Found;
+use crate::file::action::Action;
+use crate::file::capsule::RecordedFailure;
 use crate::file::clients::Clients;
 use crate::file::condition::Condition;
-use crate::file::distribution::Spread;
-use crate::file::draw::Draw;
+use crate::file::distribution::DistributionSpec;
 use crate::file::exemptions::{KnownFailure, Waiver};
-use crate::file::expect::Expect;
+use crate::file::expect::Expectation;
 use crate::file::names::MeasureName;
 use crate::file::probability::Probability;
+use crate::file::random_value::MaybeRandom;
 use crate::file::system::System;
 use crate::file::target::Nodes;
 use schemars::JsonSchema;
@@ -46,7 +47,8 @@ use whitewater_check::types::Term;
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a scenario object")]
 #[schemars(title = "Whitewater scenario", extend("allowComments" = true, "allowTrailingCommas" = true))]
-pub(crate) struct File {
+#[schemars(rename = "File")]
+pub(crate) struct ScenarioFile {
     /// The path to `scenario.schema.json`, for completion and validation in editors.
     #[serde(rename = "$schema")]
     pub(crate) schema: Option<String>,
@@ -61,17 +63,17 @@ pub(crate) struct File {
     pub(crate) about: String,
     /// The number of nodes.
     #[schemars(schema_with = "crate::file::schema::nodes")]
-    pub(crate) nodes: Draw<u64>,
+    pub(crate) nodes: MaybeRandom<u64>,
     /// The default seed.
     pub(crate) seed: Option<u64>,
     /// Whether the scenario can run with other seeds. Default: `"free"`.
     #[serde(default)]
     pub(crate) seeds: SeedsMode,
     /// How long to inject faults and run clients, in virtual time. The cluster must then recover.
-    pub(crate) run_for: Draw<Time>,
+    pub(crate) run_for: MaybeRandom<Time>,
     /// The deadline for each stage of recovery. Default: 20 times the max election timeout, plus time to
     /// clear the backlog.
-    pub(crate) settle_within: Option<Draw<Time>>,
+    pub(crate) settle_within: Option<MaybeRandom<Time>>,
     /// Whether to check that the cluster recovers. If false, the run ends at `run_for`.
     #[serde(default = "settle")]
     pub(crate) settle: bool,
@@ -80,10 +82,10 @@ pub(crate) struct File {
     pub(crate) system: System,
     /// The min and max election timeout. Default: 150ms and 300ms.
     #[serde(default = "election_timeout")]
-    pub(crate) election_timeout: (Draw<Time>, Draw<Time>),
+    pub(crate) election_timeout: (MaybeRandom<Time>, MaybeRandom<Time>),
     /// The heartbeat interval. Default: 50ms.
     #[serde(default = "heartbeat")]
-    pub(crate) heartbeat: Draw<Time>,
+    pub(crate) heartbeat: MaybeRandom<Time>,
     /// Message latency, loss, duplication and reordering.
     #[serde(default)]
     pub(crate) network: Network,
@@ -95,7 +97,7 @@ pub(crate) struct File {
     pub(crate) clock: Clock,
     /// The initial persisted state. Unlisted nodes start with an empty disk.
     #[serde(default)]
-    pub(crate) start: Vec<Start>,
+    pub(crate) start: Vec<InitialStateSpec>,
     /// The client workload.
     #[serde(default)]
     pub(crate) clients: Vec<Clients>,
@@ -114,7 +116,7 @@ pub(crate) struct File {
     pub(crate) measure: Vec<MeasureName>,
     /// Additional assertions about the run.
     #[serde(default)]
-    pub(crate) expect: Vec<Expect>,
+    pub(crate) expect: Vec<Expectation>,
     /// How many runs it takes for a missed `sometimes` or `measured` to fail the scenario. With fewer, it is
     /// reported as not checked. Ignored for a fixed seed. Default: 20 with `chaos`; otherwise 2 for
     /// `sometimes` and 1 for `measured`.
@@ -127,14 +129,14 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) known_failures: Vec<KnownFailure>,
     /// A recorded failure. A scenario with this field is a capsule (a saved failing run).
-    pub(crate) found: Option<Found>,
+    pub(crate) found: Option<RecordedFailure>,
 }
 
-impl File {
-    /// All acts in the file.
-    pub(crate) fn acts(&self) -> impl Iterator<Item = &Act> {
-        let picks = self.chaos.iter().flat_map(|chaos| &chaos.pick);
-        self.timeline.iter().filter_map(|entry| entry.act.as_ref()).chain(picks.map(|pick| &pick.act))
+impl ScenarioFile {
+    /// Iterates over the actions in the timeline and in `chaos`.
+    pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
+        let choices = self.chaos.iter().flat_map(|chaos| &chaos.pick);
+        self.timeline.iter().filter_map(|entry| entry.act.as_ref()).chain(choices.map(|choice| &choice.act))
     }
 }
 
@@ -154,13 +156,13 @@ pub(crate) enum SeedsMode {
 #[serde(deny_unknown_fields, expecting = "an object that describes the network")]
 pub(crate) struct Network {
     /// The one-way latency. Default: uniform from 1ms to 10ms.
-    pub(crate) latency: Option<Spread>,
+    pub(crate) latency: Option<DistributionSpec>,
     /// The probability that a message is lost.
-    pub(crate) loss: Option<Draw<Probability>>,
+    pub(crate) loss: Option<MaybeRandom<Probability>>,
     /// The probability that a message is duplicated.
-    pub(crate) duplicate: Option<Draw<Probability>>,
+    pub(crate) duplicate: Option<MaybeRandom<Probability>>,
     /// The probability that a message is delayed so that later ones overtake it.
-    pub(crate) reorder: Option<Draw<Probability>>,
+    pub(crate) reorder: Option<MaybeRandom<Probability>>,
     /// Use ordered connections, like TCP. Messages are never duplicated or reordered. A randomly lost message
     /// is retransmitted and blocks those behind it. A partition, crash or `drop` resets the connection and
     /// loses all messages in flight. `sometimes` expectations for `duplicate` and `overtaken` are ignored.
@@ -170,7 +172,7 @@ pub(crate) struct Network {
     /// asymmetry and 1 + asymmetry, chosen once per run.
     #[serde(default)]
     #[schemars(schema_with = "crate::file::schema::part")]
-    pub(crate) asymmetry: Option<Draw<Probability>>,
+    pub(crate) asymmetry: Option<MaybeRandom<Probability>>,
     /// Overrides for individual links. The last match wins.
     #[serde(default)]
     pub(crate) links: Vec<Link>,
@@ -185,13 +187,13 @@ pub(crate) struct Link {
     /// The receivers. Default: all nodes.
     pub(crate) to: Option<Nodes>,
     /// The one-way latency of these links.
-    pub(crate) latency: Option<Spread>,
+    pub(crate) latency: Option<DistributionSpec>,
     /// The probability that a message is lost on these links.
-    pub(crate) loss: Option<Draw<Probability>>,
+    pub(crate) loss: Option<MaybeRandom<Probability>>,
     /// The probability that a message is duplicated on these links.
-    pub(crate) duplicate: Option<Draw<Probability>>,
+    pub(crate) duplicate: Option<MaybeRandom<Probability>>,
     /// The probability that a message is delayed on these links so that later ones overtake it.
-    pub(crate) reorder: Option<Draw<Probability>>,
+    pub(crate) reorder: Option<MaybeRandom<Probability>>,
 }
 
 /// Disk behaviour, the same for all nodes.
@@ -199,16 +201,17 @@ pub(crate) struct Link {
 #[serde(deny_unknown_fields, expecting = "an object that describes the disks")]
 pub(crate) struct Disk {
     /// The fsync latency. Default: uniform from 100us to 2ms.
-    pub(crate) sync: Option<Spread>,
+    pub(crate) sync: Option<DistributionSpec>,
     /// Which unsynced writes survive a crash. Default: `"some"`.
     #[serde(default)]
-    pub(crate) crash_leaves: CrashLeaves,
+    pub(crate) crash_leaves: CrashMode,
 }
 
 /// Which unsynced writes survive a crash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", expecting = "\"some\", \"nothing\", \"all\" or \"any\"")]
-pub(crate) enum CrashLeaves {
+#[schemars(rename = "CrashLeaves")]
+pub(crate) enum CrashMode {
     /// A random prefix, possibly followed by a torn write.
     #[default]
     Some,
@@ -228,15 +231,16 @@ pub(crate) struct Clock {
     /// The max deviation of a clock's rate from virtual time: 0.05 means up to 5% fast or slow.
     #[serde(default)]
     #[schemars(schema_with = "crate::file::schema::part")]
-    pub(crate) drift: Option<Draw<Probability>>,
+    pub(crate) drift: Option<MaybeRandom<Probability>>,
     /// The max amount by which a clock starts ahead of virtual time.
-    pub(crate) offset: Option<Draw<Time>>,
+    pub(crate) offset: Option<MaybeRandom<Time>>,
 }
 
 /// The persisted state of some nodes at the start of the run.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node`, `term` and optional `log` or `entries`")]
-pub(crate) struct Start {
+#[schemars(rename = "Start")]
+pub(crate) struct InitialStateSpec {
     /// The nodes.
     pub(crate) node: Nodes,
     /// Their current term.
@@ -248,14 +252,14 @@ pub(crate) struct Start {
     /// The number of current-term entries to append after `log`, up to 100,000. Default: 0.
     #[serde(default)]
     #[schemars(extend("examples" = [300]))]
-    pub(crate) entries: Option<Draw<u64>>,
+    pub(crate) entries: Option<MaybeRandom<u64>>,
 }
 
-impl Start {
-    /// The log with this many entries of the current term at its end.
-    pub(crate) fn log_with(&self, entries: u64) -> Vec<Term> {
+impl InitialStateSpec {
+    /// Returns the log with `count` entries of the current term appended.
+    pub(crate) fn extended_log(&self, count: u64) -> Vec<Term> {
         let mut log = self.log.clone();
-        log.resize(log.len() + entries as usize, self.term);
+        log.resize(log.len() + count as usize, self.term);
         log
     }
 }
@@ -277,7 +281,7 @@ pub(crate) struct Entry {
     #[schemars(extend("pattern" = "^[A-Za-z_][A-Za-z0-9_]{0,63}$"))]
     pub(crate) id: Option<String>,
     /// Run at this virtual time, measured from the start of the run.
-    pub(crate) at: Option<Draw<Time>>,
+    pub(crate) at: Option<MaybeRandom<Time>>,
     /// Run when this predicate is true. It is evaluated only after the previous entry has run.
     pub(crate) when: Option<Condition>,
     /// Whether `when` waits for the previous entry. If false, it is evaluated from the start of the run, so
@@ -285,13 +289,13 @@ pub(crate) struct Entry {
     #[serde(default = "waits")]
     pub(crate) waits: bool,
     /// The delay between `when` becoming true and the action.
-    pub(crate) after: Option<Draw<Time>>,
+    pub(crate) after: Option<MaybeRandom<Time>>,
     /// The action. If omitted, the entry only adds its `note` to the trace.
     #[serde(rename = "do")]
-    pub(crate) act: Option<Act>,
+    pub(crate) act: Option<Action>,
     /// Undo the fault after this duration.
     #[serde(rename = "for")]
-    pub(crate) lasts: Option<Draw<Time>>,
+    pub(crate) lasts: Option<MaybeRandom<Time>>,
     /// Keep the fault active during recovery. Cannot be combined with `for`.
     #[serde(default)]
     pub(crate) standing: bool,
@@ -304,41 +308,42 @@ pub(crate) struct Entry {
 #[serde(deny_unknown_fields, expecting = "an object with `every` or `when`, and `pick`")]
 pub(crate) struct Chaos {
     /// The interval between faults.
-    pub(crate) every: Option<Spread>,
+    pub(crate) every: Option<DistributionSpec>,
     /// Inject a fault each time this predicate becomes true.
     pub(crate) when: Option<Condition>,
     /// The delay between `when` becoming true and the fault. Default: 0s.
-    pub(crate) after: Option<Spread>,
+    pub(crate) after: Option<DistributionSpec>,
     /// Swarm testing: disable each kind of fault in about half of the seeds. This finds more bugs than mixing
     /// every fault into every run.
     #[serde(default)]
     pub(crate) swarm: bool,
     /// The faults to choose from.
-    pub(crate) pick: Vec<Pick>,
+    pub(crate) pick: Vec<FaultChoice>,
 }
 
 /// One weighted choice in a stream of random faults.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `do` and optional `weight` and `for`")]
-pub(crate) struct Pick {
+#[schemars(rename = "Pick")]
+pub(crate) struct FaultChoice {
     /// The relative frequency of this choice; 0 disables it.
     #[serde(default = "weight")]
     pub(crate) weight: u64,
     /// The action.
     #[serde(rename = "do")]
-    pub(crate) act: Act,
+    pub(crate) act: Action,
     /// Undo the fault after this duration. If omitted, it lasts until recovery begins.
     #[serde(rename = "for")]
-    pub(crate) lasts: Option<Spread>,
+    pub(crate) lasts: Option<DistributionSpec>,
 }
 
-fn election_timeout() -> (Draw<Time>, Draw<Time>) {
-    (Draw::Plain(Time(150_000_000)), Draw::Plain(Time(300_000_000)))
+fn election_timeout() -> (MaybeRandom<Time>, MaybeRandom<Time>) {
+    (MaybeRandom::Plain(Time(150_000_000)), MaybeRandom::Plain(Time(300_000_000)))
 }
 
-/// The heartbeat of a file that does not give one.
-pub(crate) fn heartbeat() -> Draw<Time> {
-    Draw::Plain(Time(50_000_000))
+/// The default heartbeat interval.
+pub(crate) fn heartbeat() -> MaybeRandom<Time> {
+    MaybeRandom::Plain(Time(50_000_000))
 }
 
 fn settle() -> bool {
@@ -353,5 +358,5 @@ fn weight() -> u64 {
     1
 }
 
-/// The most keys that clients may use.
-pub(crate) const MOST_KEYS: u64 = 65_536;
+/// The maximum number of keys that clients may use.
+pub(crate) const MAX_KEYS: u64 = 65_536;

@@ -1,26 +1,26 @@
-//! Rates of clocks in a scenario file: decimals from 0.1 to 10, kept in parts per million.
+//! Clock rates in a scenario file: decimals from 0.1 to 10, stored in parts per million.
 
-use crate::file::decimal::{self, Decimal};
+use crate::file::decimal::{self, FixedPoint};
 use serde::de::{Deserialize, Deserializer};
 use std::fmt;
 use std::ops::RangeInclusive;
 
 const MILLION: u64 = 1_000_000;
 
-/// From a tenth of the rate of virtual time to ten times that rate, in parts per million.
-const ALLOWED: RangeInclusive<u64> = MILLION / 10..=10 * MILLION;
+/// 0.1 to 10 times the rate of virtual time, in parts per million.
+const ALLOWED_PPM: RangeInclusive<u64> = MILLION / 10..=10 * MILLION;
 
 /// The rate of a clock relative to virtual time, in parts per million.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rate(u64);
 
 impl Rate {
-    /// What it looks like, for errors.
-    pub(crate) const WHAT: &str = "a rate from 0.1 to 10";
+    /// Describes a valid value in error messages.
+    pub(crate) const EXPECTED: &str = "a rate from 0.1 to 10";
 
-    /// The rate of this many parts per million, within the allowed range.
+    /// Creates a rate from parts per million, clamped to the allowed range.
     pub(crate) fn ppm(parts: u64) -> Self {
-        Self(parts.clamp(*ALLOWED.start(), *ALLOWED.end()))
+        Self(parts.clamp(*ALLOWED_PPM.start(), *ALLOWED_PPM.end()))
     }
 
     /// The rate in parts per million.
@@ -31,14 +31,14 @@ impl Rate {
 
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        decimal::show(f, self.0, MILLION)
+        decimal::write_decimal(f, self.0, MILLION)
     }
 }
 
 impl<'de> Deserialize<'de> for Rate {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let decimal = Decimal { one: MILLION, allowed: ALLOWED, what: Self::WHAT };
-        decimal.read(deserializer).map(Self)
+        let decimal = FixedPoint { scale: MILLION, allowed: ALLOWED_PPM, expected: Self::EXPECTED };
+        decimal.deserialize(deserializer).map(Self)
     }
 }
 
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn decimals_become_parts_of_a_million() {
+    fn rate_parses_to_parts_per_million() {
         let table = [
             ("1", 1_000_000, "1"),
             ("10", 10_000_000, "10"),
@@ -56,13 +56,14 @@ mod tests {
             ("0.333333", 333_333, "0.333333"),
             ("1.0000004", 1_000_000, "1"),
         ];
-        for (text, parts, shown) in table {
+        for (text, parts, formatted) in table {
             let rate: Rate = serde_json::from_str(text).unwrap();
-            assert_eq!((rate.to_ppm(), rate.to_string().as_str()), (parts, shown), "{text}");
+            assert_eq!((rate.to_ppm(), rate.to_string().as_str()), (parts, formatted), "{text}");
         }
-        for wrong in ["0", "0.09999", "10.0001", "11", "-1", "18446744073709551615", "1e300", "\"1\"", "null"]
+        for invalid in
+            ["0", "0.09999", "10.0001", "11", "-1", "18446744073709551615", "1e300", "\"1\"", "null"]
         {
-            assert!(serde_json::from_str::<Rate>(wrong).is_err(), "{wrong}");
+            assert!(serde_json::from_str::<Rate>(invalid).is_err(), "{invalid}");
         }
     }
 }

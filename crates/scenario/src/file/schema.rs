@@ -1,22 +1,22 @@
 //! The JSON Schema of scenario files, for editors.
 //!
-//! It is made from the types that the reader fills, with their comments as descriptions. This module contains the parts
-//! that are not derived. The schema checks less than the reader: it does not find times after the end, or nodes that do
-//! not exist.
+//! The schema is derived from the deserialized types, whose doc comments become its descriptions.
+//! This module has the parts that cannot be derived. The schema is more permissive than the parser:
+//! it does not detect times after the end of the run, or nodes that do not exist.
 
 use crate::duration::Time;
 use crate::file::condition::{Condition, marker_names};
-use crate::file::distribution::{Exponential, Lognormal, Spread};
-use crate::file::draw::Draw;
-use crate::file::expect::Amount;
+use crate::file::distribution::{DistributionSpec, Exponential, Lognormal};
+use crate::file::expect::Limit;
 use crate::file::message::{Kind, MessageKind};
 use crate::file::names::{MeasureName, PropertyName};
 use crate::file::option_value::OptionValue;
 use crate::file::probability::Probability;
+use crate::file::random_value::MaybeRandom;
 use crate::file::rate::Rate;
 use crate::file::system::System;
-use crate::file::target::{Aim, Groups, HALVES, Nodes, ROLES};
-use crate::file::{File, MOST_KEYS};
+use crate::file::target::{Groups, HALVES, Nodes, ROLES, TargetSpec};
+use crate::file::{MAX_KEYS, ScenarioFile};
 use crate::measure::Measure;
 use schemars::transform::{Transform, transform_subschemas};
 use schemars::{JsonSchema, Schema, SchemaGenerator, generate::SchemaSettings, json_schema};
@@ -57,33 +57,34 @@ const TITLES: &[(&str, &str)] = &[
     ("Wish", "Operation"),
 ];
 
-/// The schema of scenario files, as text: indented, with a newline at its end.
+/// Returns the JSON Schema of scenario files, pretty-printed with a trailing newline.
 #[must_use]
 pub fn schema() -> String {
-    let settings = SchemaSettings::draft2020_12().with_transform(NoNull);
-    let mut schema = settings.into_generator().into_root_schema_for::<File>().to_value();
+    let settings = SchemaSettings::draft2020_12().with_transform(RemoveNull);
+    let mut schema = settings.into_generator().into_root_schema_for::<ScenarioFile>().to_value();
     for (key, title) in TITLES {
         schema["$defs"].get_mut(key).expect("every title has a definition")["title"] = json!(title);
     }
     format!("{schema:#}\n")
 }
 
-/// Removes `null` from the schema: a field without a value is left out of a file.
+/// Removes `null` from the schema, because files omit fields that have no value.
 #[derive(Clone, Debug)]
-struct NoNull;
+struct RemoveNull;
 
-impl Transform for NoNull {
+impl Transform for RemoveNull {
     fn transform(&mut self, schema: &mut Schema) {
-        let any = schema.get("anyOf").and_then(Value::as_array).cloned().unwrap_or_default();
-        let rest: Vec<Value> = any.iter().filter(|one| **one != json!({"type": "null"})).cloned().collect();
-        if let ([one], true) = (&rest[..], rest.len() < any.len()) {
+        let variants = schema.get("anyOf").and_then(Value::as_array).cloned().unwrap_or_default();
+        let non_null: Vec<Value> =
+            variants.iter().filter(|variant| **variant != json!({"type": "null"})).cloned().collect();
+        if let ([variant], true) = (&non_null[..], non_null.len() < variants.len()) {
             schema.remove("anyOf");
-            schema.ensure_object().extend(one.as_object().cloned().unwrap_or_default());
+            schema.ensure_object().extend(variant.as_object().cloned().unwrap_or_default());
         }
         if let Some(types) = schema.get("type").and_then(Value::as_array)
-            && let Some(one) = types.iter().find(|one| *one != "null").cloned()
+            && let Some(name) = types.iter().find(|name| *name != "null").cloned()
         {
-            schema.insert("type".to_owned(), one);
+            schema.insert("type".to_owned(), name);
         }
         if schema.get("default") == Some(&Value::Null) {
             schema.remove("default");
@@ -92,42 +93,42 @@ impl Transform for NoNull {
     }
 }
 
-/// The number of nodes.
+/// The schema of the node count.
 pub(crate) fn nodes(_: &mut SchemaGenerator) -> Schema {
-    open(&json!({"type": "integer", "minimum": 1, "maximum": NodeId::MAX}))
+    constant_or_random(&json!({"type": "integer", "minimum": 1, "maximum": NodeId::MAX}))
 }
 
-/// The number of keys that clients use.
+/// The schema of a client group's key count.
 pub(crate) fn keys(_: &mut SchemaGenerator) -> Schema {
-    open(&json!({"type": "integer", "minimum": 1, "maximum": MOST_KEYS}))
+    constant_or_random(&json!({"type": "integer", "minimum": 1, "maximum": MAX_KEYS}))
 }
 
-/// A proportion, at most 0.9.
+/// The schema of a fraction from 0 to 0.9.
 pub(crate) fn part(_: &mut SchemaGenerator) -> Schema {
-    open(&json!({"type": "number", "minimum": 0, "maximum": 0.9}))
+    constant_or_random(&json!({"type": "number", "minimum": 0, "maximum": 0.9}))
 }
 
-/// The schema of a value that may be open.
-fn open(plain: &Value) -> Schema {
-    json_schema!({"anyOf": [plain, between(plain), one_of(plain)]})
+/// The schema of a value that is either a constant, a `between` or a `one_of`.
+fn constant_or_random(constant: &Value) -> Schema {
+    json_schema!({"anyOf": [constant, between(constant), one_of(constant)]})
 }
 
-fn between(plain: &Value) -> Value {
+fn between(constant: &Value) -> Value {
     let description = "A random value in this inclusive range, chosen once per run.";
-    field("between", description, &pair(plain))
+    single_field_object("between", description, &pair(constant))
 }
 
-fn one_of(plain: &Value) -> Value {
+fn one_of(constant: &Value) -> Value {
     let description = "One of these values, chosen uniformly once per run.";
-    field("one_of", description, &json!({"type": "array", "items": plain, "minItems": 1}))
+    single_field_object("one_of", description, &json!({"type": "array", "items": constant, "minItems": 1}))
 }
 
 fn pair(item: &Value) -> Value {
     json!({"type": "array", "prefixItems": [item, item], "items": false, "minItems": 2, "maxItems": 2})
 }
 
-/// An object with only this field.
-fn field(name: &str, description: &str, value: &Value) -> Value {
+/// The schema of an object with exactly one field.
+fn single_field_object(name: &str, description: &str, value: &Value) -> Value {
     json!({
         "type": "object",
         "description": description,
@@ -137,14 +138,14 @@ fn field(name: &str, description: &str, value: &Value) -> Value {
     })
 }
 
-impl<T: JsonSchema> JsonSchema for Draw<T> {
+impl<T: JsonSchema> JsonSchema for MaybeRandom<T> {
     fn schema_name() -> Cow<'static, str> {
         let name = T::schema_name();
         format!("Open{}", if name == u64::schema_name() { "Number".into() } else { name }).into()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        open(generator.subschema_for::<T>().as_value())
+        constant_or_random(generator.subschema_for::<T>().as_value())
     }
 }
 
@@ -196,22 +197,22 @@ impl JsonSchema for Rate {
     }
 }
 
-impl JsonSchema for Spread {
+impl JsonSchema for DistributionSpec {
     fn schema_name() -> Cow<'static, str> {
         "Distribution".into()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let time = generator.subschema_for::<Draw<Time>>().to_value();
+        let time = generator.subschema_for::<MaybeRandom<Time>>().to_value();
         let exponential = generator.subschema_for::<Exponential>().to_value();
         let lognormal = generator.subschema_for::<Lognormal>().to_value();
         json_schema!({
             "description": "A constant duration, or a distribution that is sampled for each event.",
             "anyOf": [
                 time,
-                field("uniform", "Uniform between a min and a max.", &pair(&time)),
-                field("exponential", "Exponential: the intervals between independent events.", &exponential),
-                field("lognormal", "Lognormal: mostly near the median, with a long tail.", &lognormal),
+                single_field_object("uniform", "Uniform between a min and a max.", &pair(&time)),
+                single_field_object("exponential", "Exponential: the intervals between independent events.", &exponential),
+                single_field_object("lognormal", "Lognormal: mostly near the median, with a long tail.", &lognormal),
             ],
             "examples": [
                 "5ms",
@@ -229,7 +230,7 @@ impl JsonSchema for Nodes {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let node = json!({"type": "string", "pattern": NODE});
+        let node = json!({"type": "string", "pattern": NODE_PATTERN});
         json_schema!({
             "description": "A node name (n1 to n63), or a list of names.",
             "anyOf": [node, {"type": "array", "items": node, "minItems": 1, "uniqueItems": true}],
@@ -238,10 +239,10 @@ impl JsonSchema for Nodes {
     }
 }
 
-/// The names from n1 to n63.
-const NODE: &str = "^n([1-9]|[1-5][0-9]|6[0-3])$";
+/// Matches the node names n1 to n63.
+const NODE_PATTERN: &str = "^n([1-9]|[1-5][0-9]|6[0-3])$";
 
-impl JsonSchema for Aim {
+impl JsonSchema for TargetSpec {
     fn schema_name() -> Cow<'static, str> {
         "Target".into()
     }
@@ -315,13 +316,14 @@ impl JsonSchema for MeasureName {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let one = |measure: &Measure| json!({"const": measure.name(), "description": measure.about()});
-        let all: Vec<Value> = Measure::ALL.iter().map(one).collect();
-        json_schema!({"description": "A quantity recorded during a run.", "oneOf": all})
+        let variant =
+            |measure: &Measure| json!({"const": measure.name(), "description": measure.description()});
+        let variants: Vec<Value> = Measure::ALL.iter().map(variant).collect();
+        json_schema!({"description": "A quantity recorded during a run.", "oneOf": variants})
     }
 }
 
-impl JsonSchema for Amount {
+impl JsonSchema for Limit {
     fn schema_name() -> Cow<'static, str> {
         "Amount".into()
     }
@@ -346,7 +348,7 @@ impl JsonSchema for MessageKind {
                             system-specific message.",
             "anyOf": [
                 generator.subschema_for::<Kind>(),
-                {"type": "string", "pattern": "^[A-Z][A-Za-z0-9]{0,31}$", "not": {"enum": MessageName::OF_THE_PAPER}},
+                {"type": "string", "pattern": "^[A-Z][A-Za-z0-9]{0,31}$", "not": {"enum": MessageName::STANDARD_NAMES}},
             ],
             "examples": ["append_entries", "PreVote"],
         })
@@ -359,7 +361,7 @@ impl JsonSchema for OptionValue {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        open(&json!({"anyOf": [generator.subschema_for::<u64>(), {"type": "boolean"}]}))
+        constant_or_random(&json!({"anyOf": [generator.subschema_for::<u64>(), {"type": "boolean"}]}))
     }
 }
 
@@ -371,7 +373,7 @@ impl JsonSchema for System {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let option = generator.subschema_for::<OptionValue>();
         let bug = json!({"type": "string", "description": "A bug to plant. Join several with `+`."});
-        let single = json!({
+        let per_node = json!({
             "type": "object",
             "description": "Overrides for this node.",
             "properties": {"bug": bug},
@@ -380,7 +382,7 @@ impl JsonSchema for System {
         let settings = json!({
             "type": "object",
             "properties": {"bug": bug},
-            "patternProperties": {NODE: single},
+            "patternProperties": {NODE_PATTERN: per_node},
             "additionalProperties": option,
         });
         json_schema!({
@@ -409,15 +411,15 @@ impl JsonSchema for System {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::syntax::lexer::node_of_name;
+    use crate::syntax::lexer::parse_node_name;
 
     #[test]
-    fn the_pattern_of_nodes_is_what_the_reader_takes() {
-        let pattern = regex_lite::Regex::new(NODE).unwrap();
-        let words =
+    fn node_name_pattern_matches_the_parser() {
+        let pattern = regex_lite::Regex::new(NODE_PATTERN).unwrap();
+        let names =
             (0..200).map(|n| format!("n{n}")).chain(["n01", "N1", "n", "nn1", "n1 "].map(str::to_owned));
-        for word in words {
-            assert_eq!(pattern.is_match(&word), node_of_name(&word).is_some(), "{word}");
+        for name in names {
+            assert_eq!(pattern.is_match(&name), parse_node_name(&name).is_some(), "{name}");
         }
     }
 }

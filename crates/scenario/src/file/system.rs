@@ -1,16 +1,17 @@
 //! The system in a scenario file: `"noraft"`, or `{"whitewater": {"entries_per_append": 8, "bug": "..."}}`.
 //!
-//! What only one node has is in an object with the node's name: `{"whitewater": {"n3": {"entries_per_append": 1}}}`.
-//! Here it has the same name as in a plan, such as `n3.entries_per_append`. This is also the end of its path.
+//! Per-node settings are nested under the node's name:
+//! `{"whitewater": {"n3": {"entries_per_append": 1}}}`. They are stored under the same name as in a
+//! plan, such as `n3.entries_per_append`, which is also the suffix of their path.
 //!
-//! The names of systems, options and bugs are passed on as they are. The system itself refuses the options and bugs
-//! that it does not have.
+//! System, option and bug names are not validated here. Each system rejects the options and bugs
+//! that it does not support.
 
-use crate::file::draw::{Draw, Drawing};
 use crate::file::option_value::OptionValue;
-use crate::model::per_node::{each_bug, of_one_node, together, with_node_prefix};
+use crate::file::random_value::{MaybeRandom, Sampler};
+use crate::model::per_node::{join_bugs, split_bugs, split_node_prefix, with_node_prefix};
 use crate::model::plan::SystemConfig;
-use crate::syntax::lexer::{looks_like_node, node_of_name};
+use crate::syntax::lexer::{looks_like_node, parse_node_name};
 use crate::syntax::path::Path;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, Visitor};
@@ -18,8 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use whitewater_check::types::NodeId;
 
-/// The default system.
-const DEFAULT: &str = "whitewater";
+const DEFAULT_SYSTEM: &str = "whitewater";
 
 /// The system under test, and its options.
 #[derive(Clone, Debug)]
@@ -30,37 +30,39 @@ pub(crate) struct System {
 
 #[derive(Clone, Debug, Default)]
 struct Settings {
-    options: BTreeMap<String, Draw<u64>>,
+    options: BTreeMap<String, MaybeRandom<u64>>,
     bug: Option<String>,
 }
 
 impl Settings {
-    /// Adds what only one node has.
-    fn add(&mut self, node: NodeId, own: Self) {
-        self.options
-            .extend(own.options.into_iter().map(|(name, value)| (with_node_prefix(node, &name), value)));
-        own.bug
+    /// Adds the overrides for one node, prefixed with its name.
+    fn add_overrides(&mut self, node: NodeId, overrides: Self) {
+        self.options.extend(
+            overrides.options.into_iter().map(|(name, value)| (with_node_prefix(node, &name), value)),
+        );
+        overrides
+            .bug
             .iter()
-            .flat_map(|bugs| each_bug(bugs))
-            .for_each(|bug| self.plant(&with_node_prefix(node, bug)));
+            .flat_map(|bugs| split_bugs(bugs))
+            .for_each(|bug| self.add_bug(&with_node_prefix(node, bug)));
     }
 
-    fn plant(&mut self, bug: &str) {
-        self.bug = together(self.bug.as_deref().into_iter().chain([bug]));
+    fn add_bug(&mut self, bug: &str) {
+        self.bug = join_bugs(self.bug.as_deref().into_iter().chain([bug]));
     }
 }
 
-/// Calls `then` with the path to an option. `name` is its name in a plan.
-pub(crate) fn at_option<T>(system: &Path<'_>, name: &str, then: impl FnOnce(&Path<'_>) -> T) -> T {
-    match of_one_node(name) {
-        Some((node, name)) => then(&system.field(&node.to_string()).field(name)),
-        None => then(&system.field(name)),
+/// Calls `callback` with the path to an option. `name` is its name in a plan.
+pub(crate) fn with_option_path<T>(system: &Path<'_>, name: &str, callback: impl FnOnce(&Path<'_>) -> T) -> T {
+    match split_node_prefix(name) {
+        Some((node, name)) => callback(&system.field(&node.to_string()).field(name)),
+        None => callback(&system.field(name)),
     }
 }
 
 impl Default for System {
     fn default() -> Self {
-        Self { name: DEFAULT.to_owned(), settings: Settings::default() }
+        Self { name: DEFAULT_SYSTEM.to_owned(), settings: Settings::default() }
     }
 }
 
@@ -72,25 +74,25 @@ impl System {
 
     /// The bugs that are planted in the system.
     pub(crate) fn bugs(&self) -> impl Iterator<Item = &str> {
-        self.settings.bug.iter().flat_map(|bugs| each_bug(bugs))
+        self.settings.bug.iter().flat_map(|bugs| split_bugs(bugs))
     }
 
-    /// The options of the system by their names in a plan. Their values may be open.
-    pub(crate) fn options(&self) -> impl Iterator<Item = (&str, &Draw<u64>)> {
+    /// The system's options, named as in a plan. Their values may be random.
+    pub(crate) fn options(&self) -> impl Iterator<Item = (&str, &MaybeRandom<u64>)> {
         self.settings.options.iter().map(|(name, value)| (name.as_str(), value))
     }
 
-    /// The nodes with options or a bug of their own.
-    pub(crate) fn nodes(&self) -> BTreeSet<NodeId> {
+    /// The nodes that have per-node options or bugs.
+    pub(crate) fn overridden_nodes(&self) -> BTreeSet<NodeId> {
         let names = self.settings.options.keys().map(String::as_str).chain(self.bugs());
-        names.filter_map(|name| Some(of_one_node(name)?.0)).collect()
+        names.filter_map(|name| Some(split_node_prefix(name)?.0)).collect()
     }
 
-    /// The choice in one run, with its open values drawn.
-    pub(crate) fn resolve(&self, drawing: &mut Drawing, path: &Path<'_>) -> SystemConfig {
+    /// Builds the system's configuration for one run, sampling its random options.
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> SystemConfig {
         let path = path.field(&self.name);
-        let draw = |(name, value)| (str::to_owned(name), drawing.value(&path.field(name), value));
-        let options = self.options().map(draw).collect();
+        let sample = |(name, value)| (str::to_owned(name), sampler.sample(&path.field(name), value));
+        let options = self.options().map(sample).collect();
         SystemConfig { name: self.name.clone(), options, bug: self.settings.bug.clone() }
     }
 }
@@ -145,13 +147,13 @@ impl<'de> Visitor<'de> for SettingsVisitor {
         let mut settings = Settings::default();
         while let Some(key) = map.next_key::<String>()? {
             if key == "bug" {
-                settings.plant(&map.next_value::<String>()?);
+                settings.add_bug(&map.next_value::<String>()?);
             } else if looks_like_node(&key) {
-                let Some(node) = node_of_name(&key) else {
-                    let what = format!("unknown node `{key}`, expected a name from n1 to n63");
-                    return Err(de::Error::custom(what));
+                let Some(node) = parse_node_name(&key) else {
+                    let message = format!("unknown node `{key}`, expected a name from n1 to n63");
+                    return Err(de::Error::custom(message));
                 };
-                settings.add(node, map.next_value()?);
+                settings.add_overrides(node, map.next_value()?);
             } else {
                 settings.options.insert(key, map.next_value::<OptionValue>()?.0);
             }

@@ -1,6 +1,6 @@
 //! Reads and edits the annotations of a plan: triggers, IDs and expectations in their general form.
 
-use crate::model::plan::{Act, Chaos, Expect, Pick, Plan, Quantifier, Strikes, TimelineAct};
+use crate::model::plan::{Action, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier, TimelineEntry};
 use crate::predicate::{Aspects, Condition};
 
 /// An entry of a plan's timeline, with its annotations decoded.
@@ -18,11 +18,11 @@ pub struct DecodedAction<'a> {
     /// The index in [`Plan::timeline`].
     pub index: usize,
     /// The action, without annotations.
-    pub action: &'a Act,
+    pub action: &'a Action,
     /// The name by which conditions refer to the action.
     pub id: Option<&'a str>,
     /// The stored entry, for its time, duration and note.
-    pub entry: &'a TimelineAct,
+    pub entry: &'a TimelineEntry,
 }
 
 impl DecodedAction<'_> {
@@ -37,9 +37,12 @@ impl DecodedAction<'_> {
 pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
     plan.timeline.iter().enumerate().map(|(index, entry)| match entry.expectation() {
         Some((quantifier, condition)) => DecodedEntry::Expectation(*quantifier, condition),
-        None => {
-            DecodedEntry::Action(DecodedAction { index, action: entry.act.bare(), id: entry.id(), entry })
-        }
+        None => DecodedEntry::Action(DecodedAction {
+            index,
+            action: entry.act.unannotated(),
+            id: entry.id(),
+            entry,
+        }),
     })
 }
 
@@ -52,19 +55,19 @@ pub fn timeline_actions(plan: &Plan) -> impl Iterator<Item = DecodedAction<'_>> 
 }
 
 /// Every choice of `chaos`, including those of weight 0, with its action without annotations.
-pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&Pick, &Act)> {
-    plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| (pick, pick.act.bare()))
+pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action)> {
+    plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| (pick, pick.act.unannotated()))
 }
 
 impl Plan {
     /// The entries of the timeline that are actions. Traces number them in this order.
-    pub fn actions(&self) -> impl Iterator<Item = &TimelineAct> {
+    pub fn actions(&self) -> impl Iterator<Item = &TimelineEntry> {
         self.timeline.iter().filter(|entry| entry.expectation().is_none())
     }
 
     /// The expectations that [`Expect`] cannot represent. They follow `expect` in a verdict.
     pub fn expected_conditions(&self) -> impl Iterator<Item = &(Quantifier, Condition)> {
-        self.timeline.iter().filter_map(TimelineAct::expectation)
+        self.timeline.iter().filter_map(TimelineEntry::expectation)
     }
 
     /// Returns true if the plan has an expectation of any form.
@@ -73,7 +76,7 @@ impl Plan {
         !self.expect.is_empty() || self.expected_conditions().next().is_some()
     }
 
-    /// The plan without any expectations.
+    /// Removes all expectations.
     #[must_use]
     pub fn without_expectations(mut self) -> Self {
         self.expect.clear();
@@ -81,38 +84,42 @@ impl Plan {
         self
     }
 
-    /// The plan without the expectations that apply to many seeds together.
+    /// Removes the expectations that are evaluated over all seeds together.
     #[must_use]
     pub fn without_pooled_expectations(mut self) -> Self {
         if self.free {
-            self.expect.retain(|one| !matches!(one, Expect::Sometimes(_) | Expect::Measured { .. }));
+            self.expect
+                .retain(|expectation| !matches!(expectation, Expect::Sometimes(_) | Expect::Measured { .. }));
             self.timeline.retain(|entry| !matches!(entry.expectation(), Some((Quantifier::Sometimes, _))));
         }
         self
     }
 
-    /// The plan with bare actions, for code that has read the annotations or does not run the plan.
+    /// Strips all annotations, for code that has already read them or does not run the plan.
     #[must_use]
     pub fn without_annotations(mut self) -> Self {
         self.timeline.retain(|entry| entry.expectation().is_none());
-        self.acts_mut().filter(|act| act.annotated().is_some()).for_each(|act| *act = act.bare().clone());
+        self.actions_mut()
+            .filter(|action| action.annotated().is_some())
+            .for_each(|action| *action = action.unannotated().clone());
         self
     }
 
     /// Returns true if any action waits for a marker.
     #[must_use]
     pub fn waits_for_marker(&self) -> bool {
-        let timeline = self.timeline.iter().filter_map(TimelineAct::trigger);
+        let timeline = self.timeline.iter().filter_map(TimelineEntry::trigger);
         let mut triggers = timeline.chain(self.chaos.iter().filter_map(Chaos::trigger));
-        triggers.any(|when| when.reads().meets(Aspects::MARKERS))
+        triggers.any(|when| when.dependencies().intersects(Aspects::MARKERS))
     }
 
-    /// An equivalent plan that does not refer to removed timeline entries, which a file may not do.
+    /// Returns an equivalent plan without references to removed timeline entries, which are invalid in
+    /// a file.
     pub(crate) fn without_unknown_ids(&self) -> Self {
-        let ids: Vec<&str> = self.timeline.iter().filter_map(TimelineAct::id).collect();
+        let ids: Vec<&str> = self.timeline.iter().filter_map(TimelineEntry::id).collect();
         let mut plan = self.clone();
-        for act in plan.acts_mut() {
-            if let Some(annotated) = act.annotated_mut() {
+        for action in plan.actions_mut() {
+            if let Some(annotated) = action.annotated_mut() {
                 annotated.when.iter_mut().for_each(|when| when.restrict_to(&ids));
                 annotated.expect.iter_mut().for_each(|(_, expected)| expected.restrict_to(&ids));
             }
@@ -120,13 +127,13 @@ impl Plan {
         plan
     }
 
-    fn acts_mut(&mut self) -> impl Iterator<Item = &mut Act> {
-        let picks = self.chaos.iter_mut().flat_map(|chaos| &mut chaos.pick).map(|pick| &mut pick.act);
-        self.timeline.iter_mut().map(|entry| &mut entry.act).chain(picks)
+    fn actions_mut(&mut self) -> impl Iterator<Item = &mut Action> {
+        let choices = self.chaos.iter_mut().flat_map(|chaos| &mut chaos.pick).map(|choice| &mut choice.act);
+        self.timeline.iter_mut().map(|entry| &mut entry.act).chain(choices)
     }
 }
 
-impl TimelineAct {
+impl TimelineEntry {
     /// The name by which conditions refer to this entry.
     #[must_use]
     pub fn id(&self) -> Option<&str> {
@@ -149,14 +156,14 @@ impl Chaos {
     /// The condition that the faults wait for; `None` if they are injected at intervals.
     #[must_use]
     pub fn trigger(&self) -> Option<Condition> {
-        let Strikes::When(predicate, _) = &self.pace else { return None };
-        let annotated = self.pick.iter().find_map(|pick| annotated_trigger(&pick.act));
+        let ChaosTrigger::When(predicate, _) = &self.pace else { return None };
+        let annotated = self.pick.iter().find_map(|choice| annotated_trigger(&choice.act));
         annotated.or_else(|| Some(predicate.clone().into()))
     }
 }
 
-fn annotated_trigger(act: &Act) -> Option<Condition> {
-    act.annotated()?.when.clone()
+fn annotated_trigger(action: &Action) -> Option<Condition> {
+    action.annotated()?.when.clone()
 }
 
 #[cfg(test)]
@@ -182,9 +189,9 @@ mod tests {
             (one.index, one.action.clone(), one.id.map(str::to_owned), one.trigger().map(|it| it.to_string()))
         };
         let expected = [
-            (0, Act::Ring, None, None),
-            (1, Act::Request(Target::Nodes(0b100), 1), Some("write".to_owned()), None),
-            (2, Act::Heal, None, Some("n1.last > n2.last".to_owned())),
+            (0, Action::Ring, None, None),
+            (1, Action::Request(Target::Nodes(0b100), 1), Some("write".to_owned()), None),
+            (2, Action::Heal, None, Some("n1.last > n2.last".to_owned())),
         ];
         assert_eq!(Vec::from_iter(timeline_actions(&plan).map(fields)), expected);
     }
@@ -205,6 +212,9 @@ mod tests {
     fn chaos_actions_have_no_annotations() {
         let plan = annotated_plan();
         assert!(chaos_actions(&plan).any(|(pick, action)| pick.act != *action));
-        assert_eq!(Vec::from_iter(chaos_actions(&plan).map(|(_, action)| action)), [&Act::Heal, &Act::Ring]);
+        assert_eq!(
+            Vec::from_iter(chaos_actions(&plan).map(|(_, action)| action)),
+            [&Action::Heal, &Action::Ring]
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! What a run needs, with every random value drawn.
+//! The plan of one run and its actions, with every random scenario value sampled.
 
 pub(crate) mod action;
 pub(crate) mod annotations;

@@ -1,11 +1,11 @@
-//! A plan: a scenario in which every open value has been drawn. It is what the world runs.
+//! The plan that the simulator runs: a scenario with every random value sampled.
 //!
-//! The scenario module makes plans from files, and tests make them by hand. During a run only what differs from event
-//! to event is still drawn, such as latencies, random faults and targets.
+//! The scenario module builds plans from files, and tests build them directly. Only per-event
+//! values, such as latencies, random faults and targets, are still sampled during the run.
 
 pub use crate::model::action::{
-    Act, Annotated, Ask, Change, Direction, Endpoint, Interference, MessagePick, Messages, Nth, Order,
-    Quantifier, Straggle, Target, Traffic,
+    Action, AdminRequest, Annotated, Direction, Endpoint, Interference, MembershipChange, MessageFilter,
+    MessageSelector, Nth, Quantifier, ScriptedRequest, Straggle, Target, TrafficAction,
 };
 
 use crate::measure::Measure;
@@ -17,73 +17,77 @@ use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Nanos, Term};
 
+#[doc(hidden)]
+pub use crate::compat::plan::*;
+
 /// Everything that one run needs, except for the code of the system under test.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Plan {
     /// The name of the scenario.
     pub name: String,
-    /// The seed of all random draws in the run.
+    /// The random seed of the run.
     pub seed: u64,
-    /// How many nodes the cluster has, from 1 to 63. All of them vote.
+    /// The number of nodes, from 1 to 63. All of them are voters unless [`MEMBERS_OPTION`] is set.
     pub nodes: u8,
-    /// How long faults and clients continue, in virtual time. The settle phase comes after that.
+    /// How long to inject faults and run clients, in virtual time. Recovery follows.
     pub run_for: Nanos,
-    /// How long each stage of the settle phase may take. `None` means twenty times the longest election timeout, plus
-    /// the time for the backlog.
+    /// The deadline for each stage of recovery. `None` means 20 times the max election timeout, plus
+    /// time to clear the backlog.
     pub settle_within: Option<Nanos>,
-    /// Whether the cluster has to settle after that. A minimised run has no settle phase: it just ends.
+    /// Whether to check that the cluster recovers. A shrunk run skips recovery.
     pub settles: bool,
     /// The system under test.
     pub system: SystemConfig,
     /// The timeouts of the cluster.
     pub timing: Timing,
-    /// How messages travel.
+    /// Network latency and faults.
     pub network: NetworkPlan,
-    /// How disks behave.
+    /// Fsync latency and crash behaviour.
     pub disk: DiskPlan,
-    /// How clocks run.
+    /// Clock drift and offset.
     pub clock: ClockPlan,
-    /// What disks hold at the start. If several entries name the same node, the last one counts. All other disks are
-    /// empty.
-    pub stored: Vec<Stored>,
-    /// The clients, and what they ask for.
+    /// The initial persisted state. The last entry for a node wins; unlisted nodes start empty.
+    pub stored: Vec<InitialState>,
+    /// The client workload.
     pub clients: Vec<ClientPlan>,
-    /// The acts that the scenario lists.
-    pub timeline: Vec<TimelineAct>,
-    /// Faults that the nemesis draws.
+    /// The scripted actions.
+    pub timeline: Vec<TimelineEntry>,
+    /// The streams of random faults.
     pub chaos: Vec<Chaos>,
-    /// What is measured.
+    /// The metrics to record.
     pub measures: Vec<Measure>,
     /// What must hold in addition to safety.
     pub expect: Vec<Expect>,
-    /// Whether the scenario is meant for many seeds, so that `sometimes` is judged over all of them.
+    /// Whether the scenario runs with many seeds, so that `sometimes` is evaluated over all of them.
     pub free: bool,
-    /// The values that were drawn for this seed: the path in the file, and the value as text.
+    /// The values sampled for this seed, as (path in the file, value as text).
     pub drawn: Vec<(String, String)>,
 }
 
 impl Plan {
-    /// The members that the cluster begins with, if it can change them.
+    /// The initial configuration, if membership changes are enabled.
     #[must_use]
-    pub fn founders(&self) -> Option<Membership> {
-        let count = self.system.options.get(MEMBERS).filter(|count| **count > 0)?;
+    pub fn initial_members(&self) -> Option<Membership> {
+        let count = self.system.options.get(MEMBERS_OPTION).filter(|count| **count > 0)?;
         Some(Membership::of_first(u32::try_from(*count).unwrap_or(u32::MAX).min(u32::from(self.nodes))))
     }
 
-    /// Returns true if an act picks a message by its number. Such a plan depends on the messages of its system, and
-    /// means nothing on another system.
+    /// Returns true if an action selects a message by its position. Such a plan depends on the exact
+    /// messages that its system sends, and is meaningless on another system.
     #[must_use]
-    pub fn counts_messages(&self) -> bool {
-        let counts =
-            |act: &TimelineAct| act.act.messages().is_some_and(|messages| messages.nth != Nth::Every);
-        self.timeline.iter().any(counts)
+    pub fn selects_nth_message(&self) -> bool {
+        let selects_nth =
+            |entry: &TimelineEntry| entry.act.messages().is_some_and(|messages| messages.nth != Nth::Every);
+        self.timeline.iter().any(selects_nth)
     }
 
     /// Returns true if the plan expects snapshots. Such a plan depends on the log of its system, and another system may
     /// take no snapshots.
     #[must_use]
     pub fn expects_snapshots(&self) -> bool {
-        self.expect.iter().any(|one| one.waits_for(&[Marker::SnapshotTaken, Marker::SnapshotInstalled]))
+        self.expect
+            .iter()
+            .any(|expect| expect.expects_marker(&[Marker::SnapshotTaken, Marker::SnapshotInstalled]))
     }
 }
 
@@ -101,19 +105,26 @@ pub struct SystemConfig {
     pub bug: Option<String>,
 }
 
-/// The options that mean the same in every system that has them: features that the paper's basic algorithm does not have.
-/// A scenario that switches one on keeps it on another system, which refuses it if it lacks the feature.
-pub const FEATURES: [&str; 7] =
-    ["pre_vote", "check_quorum", "read_index", "lease_reads", "lease_drift", MEMBERS, "single_changes"];
+/// The options that enable extensions of basic Raft and mean the same in every system. They are
+/// kept when a scenario runs on another system, which rejects those it does not support.
+pub const FEATURES: [&str; 7] = [
+    "pre_vote",
+    "check_quorum",
+    "read_index",
+    "lease_reads",
+    "lease_drift",
+    MEMBERS_OPTION,
+    "single_changes",
+];
 
-/// The name of the system that is a program in another language.
-pub const PROGRAM: &str = "program";
+/// The name of the system that runs an external program written in another language.
+pub const EXTERNAL_SYSTEM: &str = "program";
 
-/// The option for the number of nodes that the cluster begins with: n1 and up. The others are machines that know nobody.
-/// Without this option, all nodes are members for ever.
-pub const MEMBERS: &str = "members";
+/// The option that sets the size of the initial configuration, starting at n1. The other nodes
+/// start with no configuration. Without this option, membership is fixed and includes all nodes.
+pub const MEMBERS_OPTION: &str = "members";
 
-/// The former name of [`SystemConfig`].
+/// A deprecated alias of [`SystemConfig`].
 #[deprecated(note = "use `SystemConfig`")]
 pub type SystemChoice = SystemConfig;
 
@@ -124,97 +135,96 @@ pub struct Timing {
     pub election_timeout_min: Nanos,
     /// The longest election timeout.
     pub election_timeout_max: Nanos,
-    /// The time between two heartbeats of a leader.
+    /// The heartbeat interval.
     pub heartbeat: Nanos,
 }
 
-/// How messages travel on a link.
+/// The latency and fault probabilities of a network link.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LinkPlan {
-    /// How long a message travels, in nanoseconds.
+    /// The one-way latency, in nanoseconds.
     pub latency: Distribution,
     /// The probability that a message is lost.
     pub loss: Chance,
-    /// The probability that a second copy of a message arrives.
+    /// The probability that a message is duplicated.
     pub duplicate: Chance,
-    /// The probability that a message is delayed so that later ones overtake it. If it is [`Chance::RULED_OUT`], the
-    /// link is half of a connection that keeps order, as TCP does.
+    /// The probability that a message is delayed so that later ones overtake it.
+    /// [`Chance::RULED_OUT`] makes the link one direction of an ordered connection, like TCP.
     pub reorder: Chance,
 }
 
 impl LinkPlan {
-    /// A link that loses nothing.
+    /// Creates a link without loss, duplication or extra reordering.
     #[must_use]
     pub fn reliable(latency: Distribution) -> Self {
         Self { latency, loss: Chance::NEVER, duplicate: Chance::NEVER, reorder: Chance::NEVER }
     }
 
-    /// The same link, as half of a connection that keeps order. No message comes twice there.
+    /// Makes the link one direction of an ordered connection, which never duplicates messages.
     #[must_use]
     pub fn in_order(self) -> Self {
         Self { duplicate: Chance::NEVER, reorder: Chance::RULED_OUT, ..self }
     }
 
-    /// Returns true if the link is half of a connection that keeps order.
+    /// Returns true if the link belongs to an ordered connection.
     #[must_use]
-    pub fn keeps_order(&self) -> bool {
+    pub fn is_ordered(&self) -> bool {
         self.reorder == Chance::RULED_OUT
     }
 }
 
-/// How messages travel in the cluster.
+/// The behaviour of all network links.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NetworkPlan {
-    /// The plan of every link that is not in `links`.
+    /// The default for links that `links` does not override.
     pub all: LinkPlan,
-    /// Links with plans of their own, as (senders, receivers, plan) with sets of nodes as bits. If several match, the
-    /// last one counts.
+    /// Overrides, as (sender bitmask, receiver bitmask, link). The last match wins.
     pub links: Vec<(u64, u64, LinkPlan)>,
-    /// How much links differ. The latency of each direction between two nodes is multiplied by a factor of its own,
-    /// drawn once, from one minus this to one plus this.
+    /// How much latency varies between links. Each direction of each link is scaled by a factor between
+    /// 1 - asymmetry and 1 + asymmetry, sampled once per run.
     pub asymmetry: Chance,
 }
 
 impl NetworkPlan {
-    /// The same network, in which all nodes talk over connections that keep order.
+    /// Makes every link an ordered connection.
     #[must_use]
     pub fn in_order(self) -> Self {
         let links = self.links.into_iter().map(|(from, to, link)| (from, to, link.in_order()));
         Self { all: self.all.in_order(), links: links.collect(), asymmetry: self.asymmetry }
     }
 
-    /// Returns true if nodes talk over connections that keep order.
+    /// Returns true if the network uses ordered connections.
     #[must_use]
-    pub fn keeps_order(&self) -> bool {
-        self.all.keeps_order()
+    pub fn is_ordered(&self) -> bool {
+        self.all.is_ordered()
     }
 }
 
-/// How disks behave.
+/// Disk behaviour, the same for all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DiskPlan {
-    /// How long one sync takes, in nanoseconds.
+    /// The fsync latency, in nanoseconds.
     pub sync: Distribution,
-    /// What a crash leaves of records that were written and not synced.
-    pub crash_leaves: CrashLeaves,
+    /// Which unsynced writes survive a crash.
+    pub crash_leaves: CrashMode,
 }
 
-/// What a crash leaves of records that were written and not synced.
+/// Which unsynced writes survive a crash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum CrashLeaves {
-    /// A random number of the first ones, and perhaps a part of the next one.
+pub enum CrashMode {
+    /// A random prefix, possibly followed by a torn write.
     #[default]
     Some,
     /// None of them.
     Nothing,
     /// All of them: the process crashes, but not the machine.
     All,
-    /// Any of them: a later one may survive without an earlier one. Raft nodes are promised that this does not happen, so
-    /// it is for systems that do not depend on it.
+    /// A random subset: a later write may survive without an earlier one. This is outside the default
+    /// fault model, and is for systems that do not rely on write order.
     Any,
 }
 
-/// The clocks of the nodes. The rate and the offset of each clock are drawn once.
+/// Bounds on clock error. Each node's rate and offset are sampled once per run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ClockPlan {
     /// How much faster or slower than virtual time a clock may run, in parts per million.
@@ -223,10 +233,10 @@ pub struct ClockPlan {
     pub offset_max: Nanos,
 }
 
-/// What some disks hold at the start.
+/// The persisted state of some nodes at the start of the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Stored {
-    /// The nodes, as bits.
+pub struct InitialState {
+    /// The nodes, as a bitmask.
     pub nodes: u64,
     /// The current term.
     pub term: Term,
@@ -234,39 +244,39 @@ pub struct Stored {
     pub log: Vec<Term>,
 }
 
-/// A group of clients that behave alike.
+/// A group of identical clients.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ClientPlan {
-    /// How many clients there are.
+    /// The number of clients.
     pub count: u32,
     /// When a client sends its next request.
     pub pace: Pace,
-    /// How many keys the clients use, at least 1.
+    /// The number of keys, at least 1.
     pub keys: u32,
     /// The probability that a request is a read.
     pub reads: Chance,
     /// The probability that a request is for the first key. Otherwise all keys are equally likely.
     pub skew: Chance,
-    /// How long a client waits for an answer before it sends the same request to another node, in nanoseconds.
+    /// How long a client waits for a response before it retries on another node, in nanoseconds.
     pub timeout: Nanos,
 }
 
 /// When a client sends its next request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Pace {
-    /// Open loop: this long after the last request, answered or not.
+    /// Open loop: the interval between requests, regardless of responses.
     Every(Distribution),
-    /// Closed loop: this long after the last answer.
+    /// Closed loop: the delay between a response and the next request.
     Think(Distribution),
 }
 
 impl ClientPlan {
-    /// Clients that write to one of four keys at fixed intervals, answered or not.
+    /// Creates open-loop clients that write to one of four keys at a fixed interval.
     #[must_use]
-    pub fn writers(count: u32, every: Nanos) -> Self {
+    pub fn writers(count: u32, interval: Nanos) -> Self {
         Self {
             count,
-            pace: Pace::Every(Distribution::constant(every)),
+            pace: Pace::Every(Distribution::constant(interval)),
             keys: 4,
             reads: Chance::NEVER,
             skew: Chance::NEVER,
@@ -275,39 +285,39 @@ impl ClientPlan {
     }
 }
 
-/// One act of a timeline.
+/// A scripted action and its trigger.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct TimelineAct {
-    /// When the act is due.
-    pub due: Due,
-    /// What is done.
-    pub act: Act,
-    /// After how much time the act is undone, if it is.
+pub struct TimelineEntry {
+    /// The trigger of the action.
+    pub due: Trigger,
+    /// The action to run.
+    pub act: Action,
+    /// The duration after which the action is undone, if any.
     pub lasts: Option<Nanos>,
-    /// Whether the act stays in force when the cluster settles.
+    /// Whether the fault stays active during recovery.
     pub standing: bool,
-    /// A remark that the trace shows when the act is done.
+    /// A comment that appears in the trace when the action runs.
     pub note: Option<String>,
 }
 
-/// When an act is due.
+/// When a timeline entry runs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Due {
+pub enum Trigger {
     /// At this virtual time.
     At(Nanos),
-    /// This long after the predicate holds. The predicate is checked once the previous act has been done.
+    /// This long after the predicate holds. It is evaluated only after the previous entry has run.
     When(Predicate, Nanos),
-    /// This long after the predicate holds. The predicate is checked from the start, whatever the acts before do.
+    /// This long after the predicate holds. It is evaluated from the start of the run.
     Whenever(Predicate, Nanos),
 }
 
-impl Due {
-    /// The predicate that the act waits for, and the time from then to the act; `None` for an act at a fixed time.
+impl Trigger {
+    /// The predicate and the delay after it becomes true, or `None` for a fixed time.
     #[must_use]
     pub fn condition(&self) -> Option<(&Predicate, Nanos)> {
         match self {
             Self::At(_) => None,
-            Self::When(predicate, after) | Self::Whenever(predicate, after) => Some((predicate, *after)),
+            Self::When(predicate, delay) | Self::Whenever(predicate, delay) => Some((predicate, *delay)),
         }
     }
 }
@@ -315,29 +325,29 @@ impl Due {
 /// Random faults: one entry of a scenario's `chaos`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Chaos {
-    /// When the faults happen.
-    pub pace: Strikes,
-    /// The faults to choose from. A kind that swarm mode has switched off in this run has weight 0.
-    pub pick: Vec<Pick>,
+    /// The trigger of the faults.
+    pub pace: ChaosTrigger,
+    /// The faults to choose from. Kinds that swarm testing disabled in this run have weight 0.
+    pub pick: Vec<FaultChoice>,
 }
 
-/// When random faults happen.
+/// When random faults are injected.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Strikes {
-    /// Again and again, with this time between two faults, in nanoseconds.
+pub enum ChaosTrigger {
+    /// Repeatedly, with this interval in nanoseconds.
     Every(Distribution),
-    /// Each time the predicate becomes true, and this long after that, in nanoseconds.
+    /// Each time the predicate becomes true, after this delay in nanoseconds.
     When(Predicate, Distribution),
 }
 
-/// A fault that the nemesis may choose.
+/// One weighted choice in a stream of random faults.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Pick {
+pub struct FaultChoice {
     /// How often the fault is chosen, relative to the others; 0 means never.
     pub weight: u32,
-    /// What is done.
-    pub act: Act,
-    /// How long the fault lasts before it is undone. `None` means until the settle phase.
+    /// The action to run.
+    pub act: Action,
+    /// How long the fault lasts before it is undone. `None` means until recovery begins.
     pub lasts: Option<Distribution>,
 }
 
@@ -350,17 +360,17 @@ pub enum Expect {
     LeaderWithin(Nanos),
     /// At least this many client commands are committed by the end.
     CommittedAtLeast(u64),
-    /// The predicate holds at the end, after the settle phase.
+    /// The predicate holds at the end of the run, after recovery.
     Finally(Predicate),
     /// The predicate holds after some step; over many seeds, in at least one of them.
     Sometimes(Predicate),
-    /// The predicate holds after no step.
+    /// The predicate is false after every step.
     Never(Predicate),
     /// A quantile of the measured values is within a bound.
     Measured {
-        /// What was measured.
+        /// The metric.
         measure: Measure,
-        /// The quantile in percent: 50 is the median, 100 the greatest value.
+        /// The percentile: 50 is the median and 100 the max.
         percent: u8,
         /// The bound.
         bound: Bound,
@@ -369,7 +379,7 @@ pub enum Expect {
 
 impl Expect {
     /// Returns true if this expects one of these markers to occur.
-    pub(crate) fn waits_for(&self, markers: &[Marker]) -> bool {
+    pub(crate) fn expects_marker(&self, markers: &[Marker]) -> bool {
         let Self::Sometimes(Predicate::Marker { name, .. }) = self else { return false };
         markers.iter().any(|marker| marker.name() == *name)
     }
@@ -378,9 +388,9 @@ impl Expect {
 /// A bound on a measured value, in the unit of its measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Bound {
-    /// At most this.
+    /// An inclusive upper bound.
     AtMost(u64),
-    /// At least this.
+    /// An inclusive lower bound.
     AtLeast(u64),
 }
 
@@ -391,9 +401,9 @@ mod tests {
     #[test]
     fn link_keeps_order_only_if_it_was_made_ordered() {
         let reliable = LinkPlan::reliable(Distribution::constant(1));
-        assert!(!reliable.keeps_order());
+        assert!(!reliable.is_ordered());
         let ordered = LinkPlan { duplicate: Chance::ALWAYS, reorder: Chance::ALWAYS, ..reliable }.in_order();
-        assert!(ordered.keeps_order());
+        assert!(ordered.is_ordered());
         assert_eq!((ordered.duplicate, ordered.reorder.happens(0, 12)), (Chance::NEVER, false));
     }
 }

@@ -1,14 +1,14 @@
-//! What a predicate reads of a cluster. It needs to be evaluated again only when some of that has changed.
+//! The cluster state that a predicate depends on. It is re-evaluated only when that state changes.
 
 use crate::predicate::Predicate;
 use std::ops::{BitOr, BitOrAssign};
 
-/// A set of things that may change in a cluster.
+/// A bit set of the kinds of cluster state that a predicate can depend on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Aspects(u8);
 
 impl Aspects {
-    /// Nothing.
+    /// The empty set.
     pub const NOTHING: Self = Self(0);
     /// Which nodes are up, and their roles.
     pub const ROLES: Self = Self(1);
@@ -19,9 +19,9 @@ impl Aspects {
     /// All of these.
     pub const ALL: Self = Self(7);
 
-    /// Returns true if the two have anything in common.
+    /// Returns true if the two sets overlap.
     #[must_use]
-    pub fn meets(self, other: Self) -> bool {
+    pub fn intersects(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }
 }
@@ -41,17 +41,17 @@ impl BitOrAssign for Aspects {
 }
 
 impl Predicate {
-    /// What the predicate reads. Most of it also depends on which nodes are up, so a crash or a start counts as a
-    /// change of all aspects.
+    /// The state that the predicate depends on. Most predicates also depend on which nodes are up, so
+    /// a crash or restart counts as a change of every aspect.
     #[must_use]
-    pub fn reads(&self) -> Aspects {
+    pub fn dependencies(&self) -> Aspects {
         match self {
             Self::Marker { .. } => Aspects::MARKERS,
             Self::LeaderElected | Self::Count(..) | Self::Plays(..) | Self::PlaysNot(..) => Aspects::ROLES,
             Self::LogsEqual | Self::Highest(..) | Self::OfNode(..) => Aspects::NUMBERS,
-            Self::Not(other) => other.reads(),
-            Self::All(some) | Self::Any(some) => {
-                some.iter().fold(Aspects::NOTHING, |all, one| all | one.reads())
+            Self::Not(inner) => inner.dependencies(),
+            Self::All(parts) | Self::Any(parts) => {
+                parts.iter().fold(Aspects::NOTHING, |union, part| union | part.dependencies())
             }
         }
     }
@@ -62,12 +62,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_predicate_reads_what_its_parts_read() {
-        let reads = |text: &str| Predicate::parse(text, &["truncated"]).unwrap().reads();
-        assert_eq!(reads("count(leaders) > 1"), Aspects::ROLES);
-        assert_eq!(reads("n1.role != leader and leader elected"), Aspects::ROLES);
-        assert_eq!(reads("not n1.commit > 3"), Aspects::NUMBERS);
-        assert_eq!(reads("truncated or logs equal"), Aspects::MARKERS | Aspects::NUMBERS);
-        assert!(!reads("term > 3").meets(reads("truncated")));
+    fn predicate_dependencies_are_the_union_of_its_parts() {
+        let dependencies = |text: &str| Predicate::parse(text, &["truncated"]).unwrap().dependencies();
+        assert_eq!(dependencies("count(leaders) > 1"), Aspects::ROLES);
+        assert_eq!(dependencies("n1.role != leader and leader elected"), Aspects::ROLES);
+        assert_eq!(dependencies("not n1.commit > 3"), Aspects::NUMBERS);
+        assert_eq!(dependencies("truncated or logs equal"), Aspects::MARKERS | Aspects::NUMBERS);
+        assert!(!dependencies("term > 3").intersects(dependencies("truncated")));
     }
 }

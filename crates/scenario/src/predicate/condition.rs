@@ -1,31 +1,32 @@
 //! [`Condition`]: the whole predicate language, of which [`Predicate`] represents a fixed subset.
 
-use crate::predicate::{Aspects, ClusterView, Compare, Field, Group, Predicate, alive, live};
+use crate::predicate::{Aspects, ClusterView, CompareOp, Field, Group, Predicate, live_node, live_nodes};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 
 /// Any predicate that a scenario can state. Unlike [`Predicate`] it is opaque, so the language can grow.
 ///
-/// [`Condition::parse`] reads it from text, and its `Display` is that text with regular spacing.
+/// [`Condition::parse`] parses it, and `ProgressDisplay` prints it with normalized spacing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition(pub(super) Expression);
 
-/// Whatever a [`Predicate`] can represent is a `Basic`, so equal texts give equal values.
+/// The syntax tree of a condition. Anything that a [`Predicate`] can represent is stored as
+/// `Basic`, so equal texts give equal values.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Expression {
     Basic(Predicate),
-    Comparison(Operand, Compare, Operand),
+    Comparison(Operand, CompareOp, Operand),
     Member { node: NodeId, role: MemberRole, negated: bool },
     Joint,
-    Completed { verb: Verb, id: String, within: Option<Nanos> },
+    Completed { outcome: RequestOutcome, id: String, within: Option<Nanos> },
     Not(Box<Self>),
     All(Vec<Self>),
     Any(Vec<Self>),
 }
 
-/// What is expected of a request.
+/// Whether a request must have completed, or only received a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Verb {
+pub(super) enum RequestOutcome {
     Completed,
     Answered,
 }
@@ -65,7 +66,7 @@ impl Condition {
     /// The same condition as a [`Predicate`], if that type can represent it.
     #[must_use]
     pub fn as_predicate(&self) -> Option<&Predicate> {
-        self.0.basic()
+        self.0.as_predicate()
     }
 
     /// Returns true if the condition holds in this cluster now. Does not allocate.
@@ -74,21 +75,21 @@ impl Condition {
         self.0.holds(cluster)
     }
 
-    /// What must change for the result to change.
+    /// The cluster state that the result depends on.
     #[must_use]
-    pub fn reads(&self) -> Aspects {
-        let mut reads = Aspects::NOTHING;
+    pub fn dependencies(&self) -> Aspects {
+        let mut aspects = Aspects::NOTHING;
         self.0.visit(&mut |part| {
-            reads |= part.basic().map_or(Aspects::ROLES | Aspects::NUMBERS, Predicate::reads);
+            aspects |= part.as_predicate().map_or(Aspects::ROLES | Aspects::NUMBERS, Predicate::dependencies);
         });
-        reads
+        aspects
     }
 
     /// The highest node that the condition names, if any.
     #[must_use]
     pub fn highest_node(&self) -> Option<NodeId> {
         let mut highest = None;
-        self.0.visit(&mut |part| highest = highest.max(part.own_node()));
+        self.0.visit(&mut |part| highest = highest.max(part.direct_node()));
         highest
     }
 
@@ -106,13 +107,13 @@ impl Condition {
 
     /// Returns true if the condition reads the committed configuration.
     pub(crate) fn reads_configuration(&self) -> bool {
-        let counts = |side: &Operand| matches!(side.quantity, Quantity::Members(_));
-        let mut reads = false;
+        let counts_members = |side: &Operand| matches!(side.quantity, Quantity::Members(_));
+        let mut found = false;
         self.0.visit(&mut |part| {
-            reads |= matches!(part, Expression::Member { .. } | Expression::Joint)
-                || matches!(part, Expression::Comparison(left, _, right) if counts(left) || counts(right));
+            found |= matches!(part, Expression::Member { .. } | Expression::Joint)
+                || matches!(part, Expression::Comparison(left, _, right) if counts_members(left) || counts_members(right));
         });
-        reads
+        found
     }
 
     /// Replaces references to any entries but `ids` by a predicate that is never true.
@@ -122,13 +123,15 @@ impl Condition {
 }
 
 impl Expression {
-    pub(super) fn comparison(left: Operand, compare: Compare, right: Operand) -> Self {
+    pub(super) fn comparison(left: Operand, compare: CompareOp, right: Operand) -> Self {
         let general = Self::Comparison(left, compare, right);
-        let (0, 0, Quantity::Number(n)) = (left.offset, right.offset, right.quantity) else { return general };
+        let (0, 0, Quantity::Number(number)) = (left.offset, right.offset, right.quantity) else {
+            return general;
+        };
         match left.quantity {
-            Quantity::Count(group) => Self::Basic(Predicate::Count(group, compare, n)),
-            Quantity::Highest(field) => Self::Basic(Predicate::Highest(field, compare, n)),
-            Quantity::OfNode(node, field) => Self::Basic(Predicate::OfNode(node, field, compare, n)),
+            Quantity::Count(group) => Self::Basic(Predicate::Count(group, compare, number)),
+            Quantity::Highest(field) => Self::Basic(Predicate::Highest(field, compare, number)),
+            Quantity::OfNode(node, field) => Self::Basic(Predicate::OfNode(node, field, compare, number)),
             Quantity::Number(_) | Quantity::Members(_) | Quantity::OfLeader(_) => general,
         }
     }
@@ -139,18 +142,20 @@ impl Expression {
     }
 
     pub(super) fn all(parts: Vec<Self>) -> Self {
-        Self::basics(&parts).map_or(Self::All(parts), |all| Self::Basic(Predicate::All(all)))
+        Self::as_predicates(&parts)
+            .map_or(Self::All(parts), |predicates| Self::Basic(Predicate::All(predicates)))
     }
 
     pub(super) fn any(parts: Vec<Self>) -> Self {
-        Self::basics(&parts).map_or(Self::Any(parts), |any| Self::Basic(Predicate::Any(any)))
+        Self::as_predicates(&parts)
+            .map_or(Self::Any(parts), |predicates| Self::Basic(Predicate::Any(predicates)))
     }
 
-    fn basics(parts: &[Self]) -> Option<Vec<Predicate>> {
-        parts.iter().map(|part| part.basic().cloned()).collect()
+    fn as_predicates(parts: &[Self]) -> Option<Vec<Predicate>> {
+        parts.iter().map(|part| part.as_predicate().cloned()).collect()
     }
 
-    fn basic(&self) -> Option<&Predicate> {
+    fn as_predicate(&self) -> Option<&Predicate> {
         if let Self::Basic(predicate) = self { Some(predicate) } else { None }
     }
 
@@ -160,28 +165,30 @@ impl Expression {
             Self::Comparison(left, compare, right) => {
                 left.value(cluster).zip(right.value(cluster)).is_some_and(|(a, b)| compare.holds(a, b))
             }
-            Self::Member { node, role, negated } => (MemberRole::of(*node, cluster) == *role) != *negated,
-            Self::Joint => cluster.committed_configuration().is_joint(),
-            Self::Completed { verb, id, within } => {
-                verb.time(id, cluster).is_some_and(|took| within.is_none_or(|limit| took <= limit))
+            Self::Member { node, role, negated } => {
+                (MemberRole::of_node(*node, cluster) == *role) != *negated
             }
-            Self::Not(other) => !other.holds(cluster),
-            Self::All(all) => all.iter().all(|one| one.holds(cluster)),
-            Self::Any(any) => any.iter().any(|one| one.holds(cluster)),
+            Self::Joint => cluster.committed_configuration().is_joint(),
+            Self::Completed { outcome, id, within } => outcome
+                .latency(id, cluster)
+                .is_some_and(|elapsed| within.is_none_or(|limit| elapsed <= limit)),
+            Self::Not(inner) => !inner.holds(cluster),
+            Self::All(parts) => parts.iter().all(|part| part.holds(cluster)),
+            Self::Any(parts) => parts.iter().any(|part| part.holds(cluster)),
         }
     }
 
-    /// Calls `visitor` with this expression and all that it contains.
+    /// Calls `visitor` on this expression and each subexpression, in pre-order.
     pub(super) fn visit<'a>(&'a self, visitor: &mut impl FnMut(&'a Self)) {
         visitor(self);
-        if let Self::Not(other) = self {
-            other.visit(visitor);
+        if let Self::Not(inner) = self {
+            inner.visit(visitor);
         } else if let Self::All(parts) | Self::Any(parts) = self {
             parts.iter().for_each(|part| part.visit(visitor));
         }
     }
 
-    fn own_node(&self) -> Option<NodeId> {
+    fn direct_node(&self) -> Option<NodeId> {
         match self {
             Self::Basic(predicate) => predicate.highest_node(),
             Self::Comparison(left, _, right) => left.quantity.node().max(right.quantity.node()),
@@ -193,9 +200,9 @@ impl Expression {
     fn restrict_to(&mut self, ids: &[&str]) {
         match self {
             Self::Completed { id, .. } if !ids.contains(&id.as_str()) => {
-                *self = Self::Basic(Predicate::Count(Group::Up, Compare::Below, 0));
+                *self = Self::Basic(Predicate::Count(Group::Up, CompareOp::Below, 0));
             }
-            Self::Not(other) => other.restrict_to(ids),
+            Self::Not(inner) => inner.restrict_to(ids),
             Self::All(parts) | Self::Any(parts) => parts.iter_mut().for_each(|part| part.restrict_to(ids)),
             Self::Basic(_)
             | Self::Comparison(..)
@@ -206,8 +213,8 @@ impl Expression {
     }
 }
 
-impl Verb {
-    pub(super) fn time(self, id: &str, cluster: &impl ClusterView) -> Option<Nanos> {
+impl RequestOutcome {
+    pub(super) fn latency(self, id: &str, cluster: &impl ClusterView) -> Option<Nanos> {
         match self {
             Self::Completed => cluster.completion_time(id),
             Self::Answered => cluster.response_time(id),
@@ -229,12 +236,13 @@ impl Quantity {
             Self::Count(group) => group.count(cluster),
             Self::Members(role) => {
                 let nodes = (0..cluster.nodes() as u8).map(NodeId);
-                nodes.filter(|node| MemberRole::of(*node, cluster) == role).count() as u64
+                nodes.filter(|node| MemberRole::of_node(*node, cluster) == role).count() as u64
             }
-            Self::Highest(field) => field.highest(cluster),
-            Self::OfNode(node, field) => field.of(alive(cluster, node)?),
-            Self::OfLeader(field) => field
-                .of(live(cluster).filter(|node| node.role == Role::Leader).max_by_key(|node| node.term)?),
+            Self::Highest(field) => field.max_over_live_nodes(cluster),
+            Self::OfNode(node, field) => field.value_of(live_node(cluster, node)?),
+            Self::OfLeader(field) => field.value_of(
+                live_nodes(cluster).filter(|node| node.role == Role::Leader).max_by_key(|node| node.term)?,
+            ),
         })
     }
 
@@ -244,7 +252,7 @@ impl Quantity {
 }
 
 impl MemberRole {
-    pub(super) fn of(node: NodeId, cluster: &impl ClusterView) -> Self {
+    pub(super) fn of_node(node: NodeId, cluster: &impl ClusterView) -> Self {
         let members = cluster.committed_configuration();
         if (members.voters | members.outgoing) & node.bit() != 0 {
             Self::Voter

@@ -28,10 +28,10 @@
 
 mod aspects;
 mod condition;
+mod display;
 mod parse;
-mod show;
 
-pub use crate::syntax::lexer::Mistake;
+pub use crate::syntax::lexer::SyntaxError;
 pub use crate::syntax::suggest::nearest;
 pub use aspects::Aspects;
 pub use condition::Condition;
@@ -40,10 +40,13 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, Nanos, NodeId, Term};
 
-/// A node as a predicate sees it.
+#[doc(hidden)]
+pub use crate::compat::predicate::*;
+
+/// The state of a node that predicates can read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeView {
-    /// Whether the process runs; a paused one does. If it does not run, no other field is read.
+    /// Whether the process is up, which includes paused. If it is down, no other field is read.
     pub up: bool,
     /// The role of the node.
     pub role: Role,
@@ -57,18 +60,18 @@ pub struct NodeView {
     pub last_index: Index,
 }
 
-/// A cluster as a predicate sees it.
+/// The state of a cluster that predicates can read.
 pub trait ClusterView {
-    /// How many nodes the cluster has.
+    /// The number of nodes.
     fn nodes(&self) -> usize;
 
-    /// The node at this position, counted from 0.
+    /// The node at this 0-based index.
     fn node(&self, slot: usize) -> NodeView;
 
-    /// Returns true if at least one node is up, and all live nodes hold the same log.
+    /// Returns true if at least one node is up and all live nodes have the same log.
     fn logs_equal(&self) -> bool;
 
-    /// How often a marker occurred in this run. `index` is its position among the names that the parser was given.
+    /// The number of times a marker occurred in this run. `index` refers to the parser's marker list.
     fn marker(&self, index: usize) -> u64;
 
     /// The latest committed configuration. By default all nodes are voters.
@@ -108,7 +111,7 @@ pub enum Group {
     Down,
 }
 
-/// A number that every node has.
+/// A numeric field of a node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Field {
     /// Its current term.
@@ -121,9 +124,9 @@ pub enum Field {
     Last,
 }
 
-/// How two numbers are compared.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Compare {
+pub enum CompareOp {
     /// `==`
     Equal,
     /// `!=`
@@ -138,33 +141,33 @@ pub enum Compare {
     Below,
 }
 
-/// A condition that holds in a cluster at a given moment, or does not.
+/// A condition on the current state of the cluster.
 ///
-/// [`Predicate::parse`] makes it from text. Its `Display` is that text again, with regular spacing.
+/// [`Predicate::parse`] parses it, and `ProgressDisplay` prints it with normalized spacing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Predicate {
     /// A live node is the leader.
     LeaderElected,
-    /// At least one node is up, and all live nodes hold the same log.
+    /// At least one node is up and all live nodes have the same log.
     LogsEqual,
     /// A marker occurred in this run.
     Marker {
-        /// Its position among the names that the parser was given.
+        /// Its index in the marker list given to the parser.
         index: usize,
         /// Its name.
         name: &'static str,
     },
     /// Compares the number of nodes in a group.
-    Count(Group, Compare, u64),
+    Count(Group, CompareOp, u64),
     /// Compares the highest value among the live nodes, or 0 if there are none.
-    Highest(Field, Compare, u64),
+    Highest(Field, CompareOp, u64),
     /// Compares a value of one node.
-    OfNode(NodeId, Field, Compare, u64),
-    /// One live node has this role.
+    OfNode(NodeId, Field, CompareOp, u64),
+    /// The node is up and has this role.
     Plays(NodeId, Role),
-    /// One live node has another role.
+    /// The node is up and does not have this role.
     PlaysNot(NodeId, Role),
-    /// The other predicate does not hold.
+    /// The negation of a predicate.
     Not(Box<Predicate>),
     /// All of these hold. There are at least two.
     All(Vec<Predicate>),
@@ -177,26 +180,26 @@ impl Predicate {
     #[must_use]
     pub fn holds(&self, cluster: &impl ClusterView) -> bool {
         match self {
-            Self::LeaderElected => live(cluster).any(|node| node.role == Role::Leader),
+            Self::LeaderElected => live_nodes(cluster).any(|node| node.role == Role::Leader),
             Self::LogsEqual => cluster.logs_equal(),
             Self::Marker { index, .. } => cluster.marker(*index) > 0,
-            Self::Count(group, compare, n) => compare.holds(group.count(cluster), *n),
-            Self::Highest(field, compare, n) => compare.holds(field.highest(cluster), *n),
-            Self::OfNode(node, field, compare, n) => {
-                alive(cluster, *node).is_some_and(|node| compare.holds(field.of(node), *n))
+            Self::Count(group, compare, bound) => compare.holds(group.count(cluster), *bound),
+            Self::Highest(field, compare, bound) => compare.holds(field.max_over_live_nodes(cluster), *bound),
+            Self::OfNode(node, field, compare, bound) => {
+                live_node(cluster, *node).is_some_and(|node| compare.holds(field.value_of(node), *bound))
             }
-            Self::Plays(node, role) => alive(cluster, *node).is_some_and(|node| node.role == *role),
-            Self::PlaysNot(node, role) => alive(cluster, *node).is_some_and(|node| node.role != *role),
-            Self::Not(other) => !other.holds(cluster),
-            Self::All(all) => all.iter().all(|one| one.holds(cluster)),
-            Self::Any(any) => any.iter().any(|one| one.holds(cluster)),
+            Self::Plays(node, role) => live_node(cluster, *node).is_some_and(|node| node.role == *role),
+            Self::PlaysNot(node, role) => live_node(cluster, *node).is_some_and(|node| node.role != *role),
+            Self::Not(inner) => !inner.holds(cluster),
+            Self::All(parts) => parts.iter().all(|part| part.holds(cluster)),
+            Self::Any(parts) => parts.iter().any(|part| part.holds(cluster)),
         }
     }
 
-    /// Returns true if the predicate reads a marker. Only the checks can count markers.
+    /// Returns true if the predicate depends on a marker. Markers are counted only by the checkers.
     #[must_use]
     pub fn reads_markers(&self) -> bool {
-        self.reads().meets(Aspects::MARKERS)
+        self.dependencies().intersects(Aspects::MARKERS)
     }
 
     /// The highest node that the predicate names, if any.
@@ -204,8 +207,8 @@ impl Predicate {
     pub fn highest_node(&self) -> Option<NodeId> {
         match self {
             Self::OfNode(node, ..) | Self::Plays(node, _) | Self::PlaysNot(node, _) => Some(*node),
-            Self::Not(other) => other.highest_node(),
-            Self::All(some) | Self::Any(some) => some.iter().filter_map(Self::highest_node).max(),
+            Self::Not(inner) => inner.highest_node(),
+            Self::All(parts) | Self::Any(parts) => parts.iter().filter_map(Self::highest_node).max(),
             Self::LeaderElected
             | Self::LogsEqual
             | Self::Marker { .. }
@@ -219,20 +222,20 @@ fn nodes(cluster: &impl ClusterView) -> impl Iterator<Item = NodeView> {
     (0..cluster.nodes()).map(|slot| cluster.node(slot))
 }
 
-fn live(cluster: &impl ClusterView) -> impl Iterator<Item = NodeView> {
+fn live_nodes(cluster: &impl ClusterView) -> impl Iterator<Item = NodeView> {
     nodes(cluster).filter(|node| node.up)
 }
 
-fn alive(cluster: &impl ClusterView, node: NodeId) -> Option<NodeView> {
+fn live_node(cluster: &impl ClusterView, node: NodeId) -> Option<NodeView> {
     (node.slot() < cluster.nodes()).then(|| cluster.node(node.slot())).filter(|node| node.up)
 }
 
 impl Group {
     fn count(self, cluster: &impl ClusterView) -> u64 {
-        nodes(cluster).filter(|&node| self.holds(node)).count() as u64
+        nodes(cluster).filter(|&node| self.contains(node)).count() as u64
     }
 
-    fn holds(self, node: NodeView) -> bool {
+    fn contains(self, node: NodeView) -> bool {
         match self {
             Self::Leaders => node.up && node.role == Role::Leader,
             Self::Candidates => node.up && node.role == Role::Candidate,
@@ -244,11 +247,11 @@ impl Group {
 }
 
 impl Field {
-    fn highest(self, cluster: &impl ClusterView) -> u64 {
-        live(cluster).map(|node| self.of(node)).max().unwrap_or(0)
+    fn max_over_live_nodes(self, cluster: &impl ClusterView) -> u64 {
+        live_nodes(cluster).map(|node| self.value_of(node)).max().unwrap_or(0)
     }
 
-    fn of(self, node: NodeView) -> u64 {
+    fn value_of(self, node: NodeView) -> u64 {
         match self {
             Self::Term => node.term,
             Self::Commit => node.commit_index,
@@ -258,7 +261,7 @@ impl Field {
     }
 }
 
-impl Compare {
+impl CompareOp {
     fn holds<T: Copy + Ord>(self, a: T, b: T) -> bool {
         match self {
             Self::Equal => a == b,

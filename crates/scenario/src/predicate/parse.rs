@@ -1,21 +1,21 @@
-//! Reads a predicate from text by recursive descent, with one function for each rule of the grammar.
+//! A recursive descent parser for predicates, with one function per grammar rule.
 //!
-//! A mistake has its place and says what was expected there. Length and depth are limited, so that a hostile text can
-//! exhaust neither the stack nor the time.
+//! Each error gives its position and what was expected there. Length and depth are limited, so that
+//! hostile input cannot overflow the stack or take excessive time.
 
 use crate::duration;
 use crate::predicate::Predicate;
-use crate::predicate::condition::{Condition, Expression, Operand, Quantity, Verb};
-use crate::predicate::show::{COMPARES, FIELDS, GROUPS, MEMBER_GROUPS, MEMBER_ROLES, ROLES};
-use crate::syntax::lexer::{Kind, Lexer, Mistake, Token, looks_like_node, node_of_name};
+use crate::predicate::condition::{Condition, Expression, Operand, Quantity, RequestOutcome};
+use crate::predicate::display::{FIELDS, GROUPS, MEMBER_GROUPS, MEMBER_ROLES, OPERATORS, ROLES};
+use crate::syntax::lexer::{Lexer, SyntaxError, Token, TokenKind, looks_like_node, parse_node_name};
 use crate::syntax::suggest::nearest;
 use whitewater_check::types::{Nanos, NodeId};
 
-/// The longest text, in bytes.
-const LONGEST: usize = 1_000;
+/// The maximum length of a predicate, in bytes.
+const MAX_LENGTH: usize = 1_000;
 
-/// How deep `not` and parentheses may be nested.
-const DEEPEST: u32 = 32;
+/// The maximum nesting depth of `not` and parentheses.
+const MAX_DEPTH: u32 = 32;
 
 impl Predicate {
     /// Like [`Condition::parse`], for the part of the grammar that this type represents.
@@ -23,8 +23,8 @@ impl Predicate {
     /// # Errors
     ///
     /// As [`Condition::parse`], or if the text needs a [`Condition`].
-    pub fn parse(text: &str, markers: &[&'static str]) -> Result<Self, Mistake> {
-        Condition::parse(text, markers)?.as_predicate().cloned().ok_or_else(|| Mistake {
+    pub fn parse(text: &str, markers: &[&'static str]) -> Result<Self, SyntaxError> {
+        Condition::parse(text, markers)?.as_predicate().cloned().ok_or_else(|| SyntaxError {
             at: 0,
             width: text.len(),
             message: "a `Predicate` cannot represent this; use `Condition::parse`".to_owned(),
@@ -34,26 +34,25 @@ impl Predicate {
 }
 
 impl Condition {
-    /// Reads a predicate. `markers` are the names of the markers. The predicate refers to a marker by its position
-    /// among them.
+    /// Parses a predicate. It refers to each marker by its index in `markers`.
     ///
     /// # Errors
     ///
     /// If the text is not in the grammar of this module, is longer than 1,000 bytes, or is nested deeper than 32.
-    pub fn parse(text: &str, markers: &[&'static str]) -> Result<Self, Mistake> {
+    pub fn parse(text: &str, markers: &[&'static str]) -> Result<Self, SyntaxError> {
         let mut parser = Parser { lexer: Lexer::new(text), text, markers, depth: 0 };
-        if text.len() > LONGEST {
+        if text.len() > MAX_LENGTH {
             return Err(parser
                 .lexer
                 .peek()
-                .mistake(format!("the predicate is too long (max {LONGEST} bytes)")));
+                .error(format!("the predicate is too long (max {MAX_LENGTH} bytes)")));
         }
-        let predicate = parser.either()?;
-        let rest = parser.lexer.next();
-        if rest.kind == Kind::End {
+        let predicate = parser.parse_or()?;
+        let trailing = parser.lexer.next();
+        if trailing.kind == TokenKind::End {
             return Ok(Self(predicate));
         }
-        Err(rest.mistake(format!("expected `and`, `or` or the end, found {rest}")))
+        Err(trailing.error(format!("expected `and`, `or` or the end, found {trailing}")))
     }
 }
 
@@ -65,233 +64,236 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    fn either(&mut self) -> Result<Expression, Mistake> {
-        self.list("or", Self::both, Expression::any)
+    fn parse_or(&mut self) -> Result<Expression, SyntaxError> {
+        self.parse_list("or", Self::parse_and, Expression::any)
     }
 
-    fn both(&mut self) -> Result<Expression, Mistake> {
-        self.list("and", Self::denial, Expression::all)
+    fn parse_and(&mut self) -> Result<Expression, SyntaxError> {
+        self.parse_list("and", Self::parse_unary, Expression::all)
     }
 
-    fn list(
+    fn parse_list(
         &mut self,
-        word: &str,
-        part: impl Fn(&mut Self) -> Result<Expression, Mistake>,
+        keyword: &str,
+        parse_part: impl Fn(&mut Self) -> Result<Expression, SyntaxError>,
         join: impl Fn(Vec<Expression>) -> Expression,
-    ) -> Result<Expression, Mistake> {
-        let first = part(self)?;
-        if !self.lexer.peek().is(word) {
+    ) -> Result<Expression, SyntaxError> {
+        let first = parse_part(self)?;
+        if !self.lexer.peek().is(keyword) {
             return Ok(first);
         }
         let mut parts = vec![first];
-        while self.lexer.peek().is(word) {
+        while self.lexer.peek().is(keyword) {
             self.lexer.next();
-            parts.push(part(self)?);
+            parts.push(parse_part(self)?);
         }
         Ok(join(parts))
     }
 
-    fn denial(&mut self) -> Result<Expression, Mistake> {
+    fn parse_unary(&mut self) -> Result<Expression, SyntaxError> {
         let token = self.lexer.next();
         if token.is("not") {
-            return self.deeper(token, |parser| Ok(parser.denial()?.negated()));
+            return self.parse_nested(token, |parser| Ok(parser.parse_unary()?.negated()));
         }
         if token.is("(") {
-            return self.deeper(token, |parser| {
-                let inner = parser.either()?;
+            return self.parse_nested(token, |parser| {
+                let inner = parser.parse_or()?;
                 parser.expect(")")?;
                 Ok(inner)
             });
         }
-        self.fact(token)
+        self.parse_atom(token)
     }
 
-    fn deeper(
+    fn parse_nested(
         &mut self,
         token: Token<'_>,
-        inner: impl FnOnce(&mut Self) -> Result<Expression, Mistake>,
-    ) -> Result<Expression, Mistake> {
+        parse_inner: impl FnOnce(&mut Self) -> Result<Expression, SyntaxError>,
+    ) -> Result<Expression, SyntaxError> {
         self.depth += 1;
-        if self.depth > DEEPEST {
-            return Err(token.mistake(format!("the predicate is nested too deeply (max {DEEPEST} levels)")));
+        if self.depth > MAX_DEPTH {
+            return Err(token.error(format!("the predicate is nested too deeply (max {MAX_DEPTH} levels)")));
         }
-        let predicate = inner(self)?;
+        let predicate = parse_inner(self)?;
         self.depth -= 1;
         Ok(predicate)
     }
 
-    fn fact(&mut self, token: Token<'_>) -> Result<Expression, Mistake> {
-        let mut ahead = self.lexer;
-        let has_field = ahead.next().is(".");
+    fn parse_atom(&mut self, token: Token<'_>) -> Result<Expression, SyntaxError> {
+        let mut lookahead = self.lexer;
+        let has_field = lookahead.next().is(".");
         match token.text {
             "leader" if !has_field => {
                 self.expect("elected").map(|()| Expression::Basic(Predicate::LeaderElected))
             }
             "logs" => self.expect("equal").map(|()| Expression::Basic(Predicate::LogsEqual)),
-            word if looks_like_node(word) && has_field && ahead.next().is("role") => {
-                self.lexer = ahead;
-                self.role_of(node(token)?)
+            word if looks_like_node(word) && has_field && lookahead.next().is("role") => {
+                self.lexer = lookahead;
+                self.parse_role_test(parse_node(token)?)
             }
             word => {
-                if let Some(quantity) = self.quantity(token)? {
-                    return self.comparison(quantity);
+                if let Some(quantity) = self.parse_quantity(token)? {
+                    return self.parse_comparison(quantity);
                 }
                 match (self.markers.iter().position(|name| *name == word), word) {
                     (Some(index), _) => {
                         Ok(Expression::Basic(Predicate::Marker { index, name: self.markers[index] }))
                     }
                     (None, "joint") => Ok(Expression::Joint),
-                    (None, "completed") => self.completed(Verb::Completed),
-                    (None, "answered") => self.completed(Verb::Answered),
-                    (None, _) => Err(self.unknown(token)),
+                    (None, "completed") => self.parse_request_outcome(RequestOutcome::Completed),
+                    (None, "answered") => self.parse_request_outcome(RequestOutcome::Answered),
+                    (None, _) => Err(self.unknown_predicate(token)),
                 }
             }
         }
     }
 
-    fn unknown(&self, token: Token<'_>) -> Mistake {
+    fn unknown_predicate(&self, token: Token<'_>) -> SyntaxError {
         let fields = FIELDS.iter().map(|(name, _)| *name);
         let known = ["leader", "logs", "count", "not", "joint", "completed", "answered"]
             .into_iter()
             .chain(fields)
             .chain(self.markers.iter().copied());
         token
-            .mistake(format!(
+            .error(format!(
                 "expected a predicate, found {token}; use a form such as `leader elected`, `logs equal`, \
                  `count(leaders) > 1`, `term > 5`, `n3.commit >= n1.commit`, `completed(ID)` or \
                  the name of a marker"
             ))
-            .meant(nearest(token.text, known))
+            .with_suggestion(nearest(token.text, known))
     }
 
-    fn completed(&mut self, verb: Verb) -> Result<Expression, Mistake> {
+    fn parse_request_outcome(&mut self, outcome: RequestOutcome) -> Result<Expression, SyntaxError> {
         self.expect("(")?;
         let id = self.lexer.next();
-        if id.kind != Kind::Word {
-            return Err(id.mistake(format!("expected the `id` of a timeline entry, found {id}")));
+        if id.kind != TokenKind::Word {
+            return Err(id.error(format!("expected the `id` of a timeline entry, found {id}")));
         }
         self.expect(")")?;
-        let within = self.skip("within").then(|| self.duration()).transpose()?;
-        Ok(Expression::Completed { verb, id: id.text.to_owned(), within })
+        let within = self.consume("within").then(|| self.parse_duration()).transpose()?;
+        Ok(Expression::Completed { outcome, id: id.text.to_owned(), within })
     }
 
-    /// Reads a duration, which extends to the end of the fact.
-    fn duration(&mut self) -> Result<Nanos, Mistake> {
-        let start = self.lexer.peek().at;
+    /// Parses a duration, which extends to the next `)`, `and`, `or` or the end.
+    fn parse_duration(&mut self) -> Result<Nanos, SyntaxError> {
+        let start = self.lexer.peek().offset;
         while !["", ")", "and", "or"].contains(&self.lexer.peek().text) {
             self.lexer.next();
         }
-        duration::parse(self.text[start..self.lexer.peek().at].trim_end())
-            .map_err(|mistake| Mistake { at: start + mistake.at, ..mistake })
+        duration::parse(self.text[start..self.lexer.peek().offset].trim_end())
+            .map_err(|error| SyntaxError { at: start + error.at, ..error })
     }
 
-    /// Reads the quantity that begins with `token`, if one does.
-    fn quantity(&mut self, token: Token<'_>) -> Result<Option<Quantity>, Mistake> {
+    /// Parses a quantity that starts with `token`. Returns `None` if the token cannot start one.
+    fn parse_quantity(&mut self, token: Token<'_>) -> Result<Option<Quantity>, SyntaxError> {
         match token.text {
-            "count" => self.count().map(Some),
+            "count" => self.parse_count().map(Some),
             "leader" => {
                 self.expect(".")?;
-                Ok(Some(Quantity::OfLeader(self.one_of(&FIELDS, "a field")?)))
+                Ok(Some(Quantity::OfLeader(self.parse_keyword(&FIELDS, "a field")?)))
             }
-            word if looks_like_node(word) => self.of_node(node(token)?).map(Some),
-            word => Ok(FIELDS.iter().find(|(name, _)| *name == word).map(|one| Quantity::Highest(one.1))),
+            word if looks_like_node(word) => self.parse_node_field(parse_node(token)?).map(Some),
+            word => Ok(FIELDS.iter().find(|(name, _)| *name == word).map(|entry| Quantity::Highest(entry.1))),
         }
     }
 
-    fn count(&mut self) -> Result<Quantity, Mistake> {
+    fn parse_count(&mut self) -> Result<Quantity, SyntaxError> {
         let groups = GROUPS.map(|(name, group)| (name, Quantity::Count(group)));
         let members = MEMBER_GROUPS.map(|(name, role)| (name, Quantity::Members(role)));
         self.expect("(")?;
-        let count = self.one_of(&[&groups[..], &members[..]].concat(), "a group of nodes")?;
+        let count = self.parse_keyword(&[&groups[..], &members[..]].concat(), "a group of nodes")?;
         self.expect(")")?;
         Ok(count)
     }
 
-    fn of_node(&mut self, node: NodeId) -> Result<Quantity, Mistake> {
+    fn parse_node_field(&mut self, node: NodeId) -> Result<Quantity, SyntaxError> {
         self.expect(".")?;
         let token = self.lexer.next();
         if token.is("role") {
-            return Err(token.mistake(format!("a role is not a number; write `{node}.role == leader`")));
+            return Err(token.error(format!("a role is not a number; write `{node}.role == leader`")));
         }
         let known = FIELDS.iter().map(|(name, _)| *name);
-        FIELDS.iter().find(|(name, _)| token.is(name)).map(|one| Quantity::OfNode(node, one.1)).ok_or_else(
-            || {
-                let message = format!("expected role, {}, found {token}", listed(known.clone()));
-                token.mistake(message).meant(nearest(token.text, known.chain(["role"])))
-            },
-        )
+        FIELDS
+            .iter()
+            .find(|(name, _)| token.is(name))
+            .map(|entry| Quantity::OfNode(node, entry.1))
+            .ok_or_else(|| {
+                let message = format!("expected role, {}, found {token}", join_with_or(known.clone()));
+                token.error(message).with_suggestion(nearest(token.text, known.chain(["role"])))
+            })
     }
 
-    fn role_of(&mut self, node: NodeId) -> Result<Expression, Mistake> {
+    fn parse_role_test(&mut self, node: NodeId) -> Result<Expression, SyntaxError> {
         let compare = self.lexer.next();
         let negated = compare.is("!=");
         if !compare.is("==") && !negated {
-            return Err(compare.mistake(format!("expected `==` or `!=` after `role`, found {compare}")));
+            return Err(compare.error(format!("expected `==` or `!=` after `role`, found {compare}")));
         }
-        let plays = if negated { Predicate::PlaysNot } else { Predicate::Plays };
-        let roles = ROLES.map(|(name, role)| (name, Expression::Basic(plays(node, role))));
+        let constructor = if negated { Predicate::PlaysNot } else { Predicate::Plays };
+        let roles = ROLES.map(|(name, role)| (name, Expression::Basic(constructor(node, role))));
         let members = MEMBER_ROLES.map(|(name, role)| (name, Expression::Member { node, role, negated }));
-        self.one_of(&[roles, members].concat(), "a role")
+        self.parse_keyword(&[roles, members].concat(), "a role")
     }
 
-    fn comparison(&mut self, left: Quantity) -> Result<Expression, Mistake> {
-        let left = self.operand(left)?;
-        let compare = self.one_of(&COMPARES, "a comparison")?;
+    fn parse_comparison(&mut self, left: Quantity) -> Result<Expression, SyntaxError> {
+        let left = self.parse_operand(left)?;
+        let compare = self.parse_keyword(&OPERATORS, "a comparison")?;
         let token = self.lexer.next();
-        let right = self.quantity(token)?.or_else(|| token.text.parse().ok().map(Quantity::Number));
+        let right = self.parse_quantity(token)?.or_else(|| token.text.parse().ok().map(Quantity::Number));
         let right = right.ok_or_else(|| {
-            token.mistake(format!("expected a whole number or a value such as `n1.commit`, found {token}"))
+            token.error(format!("expected a whole number or a value such as `n1.commit`, found {token}"))
         })?;
-        Ok(Expression::comparison(left, compare, self.operand(right)?))
+        Ok(Expression::comparison(left, compare, self.parse_operand(right)?))
     }
 
-    fn operand(&mut self, quantity: Quantity) -> Result<Operand, Mistake> {
-        let subtracts = self.skip("-");
-        if !subtracts && !self.skip("+") {
+    fn parse_operand(&mut self, quantity: Quantity) -> Result<Operand, SyntaxError> {
+        let subtracts = self.consume("-");
+        if !subtracts && !self.consume("+") {
             return Ok(Operand { quantity, offset: 0 });
         }
         let token = self.lexer.next();
         let Ok(number) = token.text.parse::<u64>().map(i128::from) else {
-            return Err(token.mistake(format!("expected a whole number, found {token}")));
+            return Err(token.error(format!("expected a whole number, found {token}")));
         };
         Ok(Operand { quantity, offset: if subtracts { -number } else { number } })
     }
 
-    /// Consumes the next token if it is `text`, and says whether it was.
-    fn skip(&mut self, text: &str) -> bool {
+    /// Consumes the next token and returns true if it is `text`.
+    fn consume(&mut self, text: &str) -> bool {
         self.lexer.peek().is(text) && self.lexer.next().is(text)
     }
 
-    fn expect(&mut self, text: &str) -> Result<(), Mistake> {
+    fn expect(&mut self, text: &str) -> Result<(), SyntaxError> {
         let token = self.lexer.next();
         if token.is(text) {
             return Ok(());
         }
-        let mistake = token.mistake(format!("expected `{text}`, found {token}"));
-        Err(mistake.meant(nearest(token.text, [text]).filter(|_| token.kind == Kind::Word)))
+        let error = token.error(format!("expected `{text}`, found {token}"));
+        Err(error.with_suggestion(nearest(token.text, [text]).filter(|_| token.kind == TokenKind::Word)))
     }
 
-    fn one_of<T: Clone>(&mut self, table: &[(&str, T)], what: &str) -> Result<T, Mistake> {
+    fn parse_keyword<T: Clone>(&mut self, table: &[(&str, T)], expected: &str) -> Result<T, SyntaxError> {
         let token = self.lexer.next();
         if let Some((_, value)) = table.iter().find(|(word, _)| token.is(word)) {
             return Ok(value.clone());
         }
         let words = table.iter().map(|(word, _)| *word);
-        let mistake = token.mistake(format!("expected {what} ({}), found {token}", listed(words.clone())));
-        Err(mistake.meant(nearest(token.text, words).filter(|_| token.kind == Kind::Word)))
+        let error =
+            token.error(format!("expected {expected} ({}), found {token}", join_with_or(words.clone())));
+        Err(error.with_suggestion(nearest(token.text, words).filter(|_| token.kind == TokenKind::Word)))
     }
 }
 
-fn node(token: Token<'_>) -> Result<NodeId, Mistake> {
-    node_of_name(token.text)
-        .ok_or_else(|| token.mistake(format!("expected a node from n1 to n63, found {token}")))
+fn parse_node(token: Token<'_>) -> Result<NodeId, SyntaxError> {
+    parse_node_name(token.text)
+        .ok_or_else(|| token.error(format!("expected a node from n1 to n63, found {token}")))
 }
 
-/// Joins words to a list: `a, b or c`.
-fn listed<'a>(words: impl Iterator<Item = &'a str>) -> String {
+/// Joins words as `a, b or c`.
+fn join_with_or<'a>(words: impl Iterator<Item = &'a str>) -> String {
     let words: Vec<&str> = words.collect();
     match words.split_last() {
-        Some((last, first)) if !first.is_empty() => format!("{} or {last}", first.join(", ")),
+        Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
         Some((last, _)) => (*last).to_owned(),
         None => String::new(),
     }

@@ -1,4 +1,4 @@
-//! Addressed random numbers and distributions of times.
+//! Stateless, keyed random numbers and distributions of durations.
 
 pub mod distribution;
 pub mod draws;

@@ -1,50 +1,54 @@
-//! Scenario files: reads and checks them, and makes the plan for each seed.
+//! Parses and validates scenario files, and builds the plan for each seed.
 //!
-//! A file is JSON with comments and trailing commas, or JSON5. [`Scenario::parse`] reads and checks it, and reports
-//! every mistake at its place. [`Scenario::plan`] draws the values that the file leaves open for one seed, and returns
-//! the [`Plan`] that the world runs. So one file can describe a single run or a whole campaign.
+//! A file is JSON with comments and trailing commas, or JSON5. [`Scenario::parse`] validates it and
+//! reports every error with its position. [`Scenario::plan`] samples the file's random values for
+//! one seed and returns the [`Plan`] that the simulator runs. One file can therefore describe a
+//! single run or a whole campaign.
 
-pub mod asked;
 pub(crate) mod from_plan;
 mod parse;
 mod recover;
+pub mod system_config;
 
-pub use crate::file::capsule as found;
+pub use crate::file::capsule;
 pub use crate::syntax::encoding;
-pub use crate::syntax::setting as set;
+pub use crate::syntax::setting;
 
 pub use crate::duration;
 pub use crate::file::action::EXAMPLES;
 pub use crate::file::condition::marker_names;
 pub use crate::file::schema::schema;
-pub use crate::syntax::diagnostic::{Diagnostic, Severity, steers};
+pub use crate::syntax::diagnostic::{Diagnostic, Severity, is_terminal_control};
 pub use parse::{Field, fields};
 
-use crate::file::capsule::Found;
-use crate::file::expect::Expect;
+use crate::file::capsule::RecordedFailure;
+use crate::file::expect::Expectation;
 use crate::file::names::PropertyName;
-use crate::file::{File, SeedsMode};
+use crate::file::{ScenarioFile, SeedsMode};
 use crate::model::plan::Plan;
-use crate::scenario::asked::Part;
-use crate::scenario::parse::Parsed;
+use crate::scenario::parse::ParsedFile;
+use crate::scenario::system_config::ConfigPart;
 use crate::syntax::diagnostic::Source;
 use crate::syntax::setting::Setting;
 use std::collections::BTreeMap;
 use whitewater_check::exemptions::Exemptions;
 
+#[doc(hidden)]
+pub use crate::compat::scenario::*;
+
 /// The default `min_runs` of a scenario with random faults.
 const MIN_RUNS_WITH_CHAOS: u64 = 20;
 
-/// A scenario that can run with every seed.
+/// A validated scenario, which has a plan for every seed.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    file: File,
-    /// The text that was read, with settings and without comments.
+    file: ScenarioFile,
+    /// The source text, with `--set` overrides applied and comments removed.
     text: String,
     warnings: Vec<Diagnostic>,
-    lines: Vec<Option<usize>>,
-    /// The places where the file asks something of its system, as diagnostics without a message.
-    asked: BTreeMap<Part, Diagnostic>,
+    timeline_lines: Vec<Option<usize>>,
+    /// The positions of the system, its options and its bugs, as diagnostics without a message.
+    config_locations: BTreeMap<ConfigPart, Diagnostic>,
     project_program: Option<String>,
     exemptions: Exemptions,
 }
@@ -52,36 +56,37 @@ pub struct Scenario {
 /// The seeds that a scenario runs with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Seeds {
-    /// Only this seed, once, whatever the caller asks for. It is part of the scenario.
+    /// Run once with this seed, regardless of which seeds the caller requests.
     Fixed(u64),
-    /// Any seed. The file may name the default.
+    /// Run with any seed. The file may specify a default.
     Free(Option<u64>),
 }
 
 impl Scenario {
-    /// Reads the scenario in `text`. `name_of_file` is the name that diagnostics show.
+    /// Parses and validates the scenario in `text`. Diagnostics show `file_name`.
     ///
     /// # Errors
     ///
-    /// Every mistake in the text, in order, and at least one. A syntax error is reported alone.
-    pub fn parse(name_of_file: &str, text: &str) -> Result<Self, Vec<Diagnostic>> {
-        Self::parse_with(name_of_file, text, &[])
+    /// Every error in the text, in order. A syntax error is reported alone.
+    pub fn parse(file_name: &str, text: &str) -> Result<Self, Vec<Diagnostic>> {
+        Self::parse_with(file_name, text, &[])
     }
 
-    /// Does the same with settings, which are put into the text in order. A mistake in a setting is shown in its
-    /// argument.
+    /// Like [`Scenario::parse`], but first applies the `--set` overrides in order. An error in an
+    /// override is reported at its position in that argument.
     ///
     /// # Errors
     ///
     /// As [`Scenario::parse`].
-    pub fn parse_with(name_of_file: &str, text: &str, settings: &[Setting]) -> Result<Self, Vec<Diagnostic>> {
-        let source = Source { file: name_of_file, text };
-        let Parsed { file, text, warnings, lines, asked } = parse::parse(source, settings)?;
+    pub fn parse_with(file_name: &str, text: &str, settings: &[Setting]) -> Result<Self, Vec<Diagnostic>> {
+        let source = Source { file: file_name, text };
+        let ParsedFile { file, text, warnings, timeline_lines, config_locations } =
+            parse::parse(source, settings)?;
         let exemptions = Exemptions::new(
-            file.waivers.iter().filter_map(|one| one.resolve().ok()),
-            file.known_failures.iter().filter_map(|one| one.resolve().ok()),
+            file.waivers.iter().filter_map(|waiver| waiver.resolve().ok()),
+            file.known_failures.iter().filter_map(|failure| failure.resolve().ok()),
         );
-        Ok(Self { file, text, warnings, lines, asked, project_program: None, exemptions })
+        Ok(Self { file, text, warnings, timeline_lines, config_locations, project_program: None, exemptions })
     }
 
     /// The waivers and known failures. They are not part of a plan: pass them to the runner.
@@ -90,13 +95,13 @@ impl Scenario {
         &self.exemptions
     }
 
-    /// Adds waivers and known failures. They appear in [`Scenario::resolved`], but not in [`Scenario::text`].
+    /// Adds waivers and known failures. They appear in [`Scenario::resolved_text`], but not in [`Scenario::text`].
     #[must_use]
-    pub fn with_exemptions(self, more: &Exemptions) -> Self {
-        Self { exemptions: self.exemptions.with(more), ..self }
+    pub fn with_exemptions(self, extra: &Exemptions) -> Self {
+        Self { exemptions: self.exemptions.union(extra), ..self }
     }
 
-    /// Warnings, in the order of the text. The scenario runs, but probably not as it was meant.
+    /// The warnings, in source order. The scenario can run, but probably not as intended.
     #[must_use]
     pub fn warnings(&self) -> &[Diagnostic] {
         &self.warnings
@@ -121,13 +126,13 @@ impl Scenario {
         &self.file.name
     }
 
-    /// What the scenario shows, for a reader.
+    /// The description of what the scenario tests.
     #[must_use]
     pub fn about(&self) -> &str {
         &self.file.about
     }
 
-    /// The text of the scenario, with settings and without comments. Parsing it gives the same scenario.
+    /// The source text with overrides applied and comments removed. It parses to the same scenario.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
@@ -148,7 +153,7 @@ impl Scenario {
         }
     }
 
-    /// How many runs it takes for a missed expectation over all seeds to fail the scenario.
+    /// The number of runs needed before an expectation that spans all seeds can fail the scenario.
     #[must_use]
     pub fn min_runs(&self) -> u64 {
         self.file.min_runs.unwrap_or(if self.file.chaos.is_empty() { 1 } else { MIN_RUNS_WITH_CHAOS })
@@ -156,15 +161,15 @@ impl Scenario {
 
     /// Whether a single run can fail a `sometimes`. That takes an explicit `min_runs` of 1.
     #[must_use]
-    pub fn judges_single_run(&self) -> bool {
+    pub fn single_run_can_fail(&self) -> bool {
         self.file.min_runs == Some(1)
     }
 
-    /// The line on which the n-th entry of the timeline begins. Both are counted from 1. `None` for an entry that comes
-    /// from a setting.
+    /// The 1-based line on which the nth timeline entry (also 1-based) starts. Returns `None` for an
+    /// entry that comes from a `--set` override.
     #[must_use]
-    pub fn line_of_act(&self, n: usize) -> Option<usize> {
-        self.lines.get(n.checked_sub(1)?).copied().flatten()
+    pub fn timeline_entry_line(&self, entry_number: usize) -> Option<usize> {
+        self.timeline_lines.get(entry_number.checked_sub(1)?).copied().flatten()
     }
 
     /// The plan for this seed. Equal seeds give equal plans.
@@ -173,49 +178,55 @@ impl Scenario {
         self.file.plan(seed)
     }
 
-    /// What a run of this scenario found, if the scenario is a capsule.
+    /// The recorded failure, if the scenario is a capsule.
     #[must_use]
-    pub fn found(&self) -> Option<&Found> {
+    pub fn recorded_failure(&self) -> Option<&RecordedFailure> {
         self.file.found.as_ref()
     }
 
-    /// Turns a capsule into an ordinary scenario. It expects only that the property that was found is violated, at
-    /// whatever step, because a violation ends the run before anything else can be judged. The capsule of an unmet
-    /// expectation keeps its expectations, and a scenario that is not a capsule stays as it is.
+    /// Turns a capsule into an ordinary scenario that expects the recorded property to be violated at
+    /// any step. Other expectations are dropped, because the violation ends the run before they can be
+    /// evaluated. A capsule of an unmet expectation keeps its expectations, and a scenario that is not
+    /// a capsule is unchanged.
     #[must_use]
-    pub fn expecting_what_was_found(mut self) -> Self {
-        if let Some(found) = self.file.found.take().filter(|found| !found.is_unmet_expectation()) {
-            self.file.expect = vec![Expect::Violates(PropertyName(found.property))];
+    pub fn expect_recorded_failure(mut self) -> Self {
+        if let Some(failure) = self.file.found.take().filter(|failure| !failure.is_unmet_expectation()) {
+            self.file.expect = vec![Expectation::Violates(PropertyName(failure.property))];
         }
         self
     }
 
-    /// The text of the scenario for one run: every open value has the value that was drawn, kinds of faults that swarm
-    /// mode switched off have weight 0, and the seed is fixed. `plan` is the plan of this scenario for some seed,
-    /// perhaps with another system. The text contains settings but no comments, and `found` as it is given here. The
-    /// plan of the text is equal to `plan`, except for `drawn` and `free`.
+    /// Returns the scenario's text for one run: random values are replaced by their samples, faults
+    /// disabled by swarm testing have weight 0, and the seed is fixed. `plan` must be this scenario's
+    /// plan for some seed, possibly with another system. The text includes the overrides and the given
+    /// failure, but no comments. It yields `plan` again, except for the fields `drawn` and `free`.
     #[must_use]
-    pub fn resolved(&self, plan: &Plan, found: Option<&Found>) -> String {
-        crate::file::resolved::resolved(
+    pub fn resolved_text(&self, plan: &Plan, failure: Option<&RecordedFailure>) -> String {
+        crate::file::write_resolved::resolved_text(
             &self.text,
             &self.plan(plan.seed),
             &plan.system,
-            found,
+            failure,
             &self.exemptions,
         )
     }
 
-    /// The text of a scenario with this plan: an ordinary file with the plan's seed, which lists only what differs from
-    /// the defaults. `about` says what the scenario shows. The plan of the text for that seed is equal to `plan`,
-    /// except for `drawn`, because a plan does not record which values were open.
+    /// Serializes a plan as a scenario file with the plan's seed and the description `about`, omitting
+    /// defaults. For that seed the text yields `plan` again, except for the field `drawn`, because a
+    /// plan does not record which values were random.
     #[must_use]
-    pub fn written(plan: &Plan, found: Option<&Found>, about: &str) -> String {
-        Self::written_with(plan, found, about, &Exemptions::default())
+    pub fn format_plan(plan: &Plan, failure: Option<&RecordedFailure>, about: &str) -> String {
+        Self::format_plan_with(plan, failure, about, &Exemptions::default())
     }
 
-    /// Like [`Scenario::written`], with waivers and known failures.
+    /// Like [`Scenario::format_plan`], with waivers and known failures.
     #[must_use]
-    pub fn written_with(plan: &Plan, found: Option<&Found>, about: &str, exemptions: &Exemptions) -> String {
-        crate::write::written(plan, found, about, exemptions)
+    pub fn format_plan_with(
+        plan: &Plan,
+        failure: Option<&RecordedFailure>,
+        about: &str,
+        exemptions: &Exemptions,
+    ) -> String {
+        crate::write::format_plan(plan, failure, about, exemptions)
     }
 }

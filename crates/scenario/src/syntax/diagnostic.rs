@@ -1,21 +1,21 @@
-//! Mistakes in a file, shown at their places as a compiler would show them.
+//! Compiler-style diagnostics that point at a position in a file.
 
 use std::fmt;
 use std::ops::Range;
 use unicode_width::UnicodeWidthStr;
 
-/// The longest piece of a line that is shown, in characters.
-const LONGEST_LINE: usize = 120;
+/// The maximum length of a source line excerpt, in characters.
+const MAX_LINE_LENGTH: usize = 120;
 
-/// The longest message, in characters.
-const LONGEST_MESSAGE: usize = 700;
+/// The maximum length of a message, in characters.
+const MAX_MESSAGE_LENGTH: usize = 700;
 
 /// How serious a diagnostic is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// The file is not a scenario.
+    /// The file is invalid.
     Error,
-    /// The file is a scenario, but probably not the one that was meant.
+    /// The file is valid, but probably does not do what was intended.
     Warning,
 }
 
@@ -28,10 +28,10 @@ impl fmt::Display for Severity {
     }
 }
 
-/// A mistake, and its place.
+/// An error or warning with its source position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// How serious it is.
+    /// Whether this is an error or a warning.
     pub severity: Severity,
     /// The name of the file, or `--set` for a setting from the command line.
     pub file: String,
@@ -39,48 +39,51 @@ pub struct Diagnostic {
     pub line: usize,
     /// The column in the line, in characters, counted from 1.
     pub column: usize,
-    /// How many characters of the line are wrong, at least 1.
+    /// The number of characters to underline, at least 1.
     pub width: usize,
     /// What is wrong, and what was expected.
     pub message: String,
-    /// The text of the line. If the line is long, only the piece around the place.
+    /// The source line, or an excerpt around the error if the line is long.
     pub source_line: String,
-    /// Where the place begins in `source_line`, in characters, counted from 0.
+    /// The 0-based character offset of the error in `source_line`.
     pub indent: usize,
-    /// What was probably meant, or what to do.
+    /// A suggested correction or remedy.
     pub help: Option<String>,
 }
 
-/// A text and the name of its file, for making diagnostics.
+/// A file's name and contents, for creating diagnostics.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Source<'a> {
-    /// The name of the file.
     pub(crate) file: &'a str,
-    /// Its text, as it is on the disk.
+    /// The file's unmodified contents.
     pub(crate) text: &'a str,
 }
 
 impl Source<'_> {
-    /// The diagnostic for these bytes. If they go over several lines, only the first line is underlined.
+    /// Creates a diagnostic for a byte range. Only the first line of the range is underlined.
     pub(crate) fn diagnostic(self, range: Range<usize>, message: &str, help: Option<String>) -> Diagnostic {
-        let start = floor(self.text, range.start);
+        let start = floor_char_boundary(self.text, range.start);
         let line_start = self.text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line_end = self.text[start..].find(['\n', '\r']).map_or(self.text.len(), |length| start + length);
-        let end = floor(self.text, range.end).clamp(start, line_end);
-        let before = self.text[line_start..start].chars().count();
+        let end = floor_char_boundary(self.text, range.end).clamp(start, line_end);
+        let chars_before = self.text[line_start..start].chars().count();
         let width = self.text[start..end].chars().count().max(1);
-        let skipped = if before + width > LONGEST_LINE { before.saturating_sub(LONGEST_LINE / 3) } else { 0 };
-        let shown = self.text[line_start..line_end].chars().skip(skipped).take(LONGEST_LINE);
+        let skipped = if chars_before + width > MAX_LINE_LENGTH {
+            chars_before.saturating_sub(MAX_LINE_LENGTH / 3)
+        } else {
+            0
+        };
+        let excerpt = self.text[line_start..line_end].chars().skip(skipped).take(MAX_LINE_LENGTH);
         Diagnostic {
             severity: Severity::Error,
             file: self.file.to_owned(),
             line: self.text[..start].matches('\n').count() + 1,
-            column: before + 1,
+            column: chars_before + 1,
             width,
-            message: said(message),
-            source_line: shown.map(printable).collect(),
-            indent: before - skipped,
-            help: help.as_deref().map(said),
+            message: sanitize_message(message),
+            source_line: excerpt.map(printable).collect(),
+            indent: chars_before - skipped,
+            help: help.as_deref().map(sanitize_message),
         }
     }
 }
@@ -92,53 +95,57 @@ impl Diagnostic {
         Source { file, text }.diagnostic(range, message, help)
     }
 
-    /// The same place with another message.
-    pub(crate) fn saying(&self, message: &str, help: Option<String>) -> Self {
-        Self { message: said(message), help: help.as_deref().map(said), ..self.clone() }
+    /// Returns a diagnostic at the same position with a different message.
+    pub(crate) fn with_message(&self, message: &str, help: Option<String>) -> Self {
+        Self {
+            message: sanitize_message(message),
+            help: help.as_deref().map(sanitize_message),
+            ..self.clone()
+        }
     }
 }
 
-/// A message, limited in length and safe to print.
-fn said(message: &str) -> String {
-    message.chars().take(LONGEST_MESSAGE).map(printable).collect()
+/// Truncates a message and replaces its control characters.
+fn sanitize_message(message: &str) -> String {
+    message.chars().take(MAX_MESSAGE_LENGTH).map(printable).collect()
 }
 
-/// The last place at or before `at` where a character begins.
-fn floor(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len())).rev().find(|&at| text.is_char_boundary(at)).unwrap_or(0)
+/// The last character boundary at or before `offset`.
+fn floor_char_boundary(text: &str, offset: usize) -> usize {
+    (0..=offset.min(text.len())).rev().find(|&offset| text.is_char_boundary(offset)).unwrap_or(0)
 }
 
-/// Returns true if a character controls a terminal instead of being shown. Characters that change the direction of the
-/// text are included.
+/// Returns true for control characters, including those that change the text direction.
 #[must_use]
-pub fn steers(c: char) -> bool {
-    let turns =
+pub fn is_terminal_control(c: char) -> bool {
+    let is_bidi_control =
         matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    c.is_control() || turns
+    c.is_control() || is_bidi_control
 }
 
-/// The character to show. Nothing in a file may control a terminal.
+/// Replaces control characters, so that a file's contents cannot control the terminal.
 fn printable(c: char) -> char {
     match c {
         '\t' => ' ',
-        c if steers(c) => '\u{fffd}',
+        c if is_terminal_control(c) => '\u{fffd}',
         c => c,
     }
 }
 
 impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let number = self.line.to_string();
-        let gutter = " ".repeat(number.len());
-        let mut shown = self.source_line.chars().chain(std::iter::repeat(' '));
-        let mut columns = |characters| shown.by_ref().take(characters).collect::<String>().width();
-        let indent = " ".repeat(columns(self.indent));
-        let carets = "^".repeat(columns(self.width.min(LONGEST_LINE.saturating_sub(self.indent))).max(1));
+        let line_number = self.line.to_string();
+        let gutter = " ".repeat(line_number.len());
+        let mut excerpt = self.source_line.chars().chain(std::iter::repeat(' '));
+        let mut display_width = |characters| excerpt.by_ref().take(characters).collect::<String>().width();
+        let indent = " ".repeat(display_width(self.indent));
+        let carets =
+            "^".repeat(display_width(self.width.min(MAX_LINE_LENGTH.saturating_sub(self.indent))).max(1));
         writeln!(f, "{}: {}", self.severity, self.message)?;
         let file: String = self.file.chars().map(printable).collect();
         writeln!(f, "{gutter}--> {file}:{}:{}", self.line, self.column)?;
         writeln!(f, "{gutter} |")?;
-        writeln!(f, "{number} | {}", self.source_line)?;
+        writeln!(f, "{line_number} | {}", self.source_line)?;
         write!(f, "{gutter} | {indent}{carets}")?;
         match &self.help {
             None => Ok(()),
@@ -155,14 +162,14 @@ mod tests {
 
     const TEXT: &str = "{\n  \"los\": 0.1,\n\t\"ä\": \"x\ny\"\n}";
 
-    fn at(word: &str) -> Diagnostic {
-        let start = TEXT.find(word).unwrap();
-        Source { file: "a.json", text: TEXT }.diagnostic(start..start + word.len(), "wrong", None)
+    fn diagnostic_at(needle: &str) -> Diagnostic {
+        let start = TEXT.find(needle).unwrap();
+        Source { file: "a.json", text: TEXT }.diagnostic(start..start + needle.len(), "wrong", None)
     }
 
     #[test]
-    fn it_reads_as_a_compiler_would_say_it() {
-        let mut diagnostic = at("\"los\"");
+    fn diagnostic_is_formatted_like_a_compiler_error() {
+        let mut diagnostic = diagnostic_at("\"los\"");
         diagnostic.help = Some("did you mean `loss`?".to_owned());
         let expected = "\
 error: wrong
@@ -175,20 +182,20 @@ error: wrong
     }
 
     #[test]
-    fn columns_count_characters() {
-        let diagnostic = at("\"x");
+    fn columns_count_characters_not_bytes() {
+        let diagnostic = diagnostic_at("\"x");
         assert_eq!((diagnostic.line, diagnostic.column, diagnostic.width), (3, 7, 2));
         assert_eq!(diagnostic.source_line, " \"ä\": \"x");
     }
 
     #[test]
-    fn a_place_of_many_lines_is_underlined_in_its_first() {
-        let diagnostic = at("\"x\ny\"");
+    fn multiline_range_underlines_only_its_first_line() {
+        let diagnostic = diagnostic_at("\"x\ny\"");
         assert_eq!((diagnostic.line, diagnostic.width), (3, 2));
     }
 
     #[test]
-    fn the_end_of_the_text_is_a_place() {
+    fn range_past_end_of_text_is_clamped() {
         let diagnostic = Source { file: "a", text: "" }.diagnostic(0..9, "empty", None);
         assert_eq!((diagnostic.line, diagnostic.column, diagnostic.width), (1, 1, 1));
         let diagnostic = Source { file: "a", text: "{\n" }.diagnostic(2..3, "cut", None);
@@ -196,17 +203,17 @@ error: wrong
     }
 
     #[test]
-    fn of_a_long_line_the_piece_around_the_place_is_shown() {
+    fn long_line_is_truncated_around_the_error() {
         let text = format!("{}WRONG{}", "a".repeat(10_000), "b".repeat(10_000));
         let diagnostic = Source { file: "a", text: &text }.diagnostic(10_000..10_005, "wrong", None);
         assert_eq!((diagnostic.column, diagnostic.width), (10_001, 5));
-        assert!(diagnostic.source_line.chars().count() <= LONGEST_LINE);
-        let shown: String = diagnostic.source_line.chars().skip(diagnostic.indent).take(5).collect();
-        assert_eq!(shown, "WRONG");
+        assert!(diagnostic.source_line.chars().count() <= MAX_LINE_LENGTH);
+        let excerpt: String = diagnostic.source_line.chars().skip(diagnostic.indent).take(5).collect();
+        assert_eq!(excerpt, "WRONG");
     }
 
     #[test]
-    fn nothing_steers_the_terminal() {
+    fn diagnostic_output_has_no_terminal_escapes() {
         let diagnostic = Source { file: "a", text: "\u{1b}[31m" }.diagnostic(0..1, "\u{1b}", None);
         assert!(!diagnostic.to_string().contains('\u{1b}'));
     }

@@ -1,9 +1,9 @@
-//! Writes JSON as a person would: a value that fits on one line stays on one line. Fields keep their order.
+//! A JSON pretty-printer that keeps short values on one line and preserves field order.
 
 use std::fmt::Write;
 
-/// How long a line may be, in bytes, if its content can be broken.
-const WIDTH: usize = 110;
+/// The maximum line width in bytes, for content that can be wrapped.
+const MAX_LINE_WIDTH: usize = 110;
 
 /// A JSON value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,17 +12,17 @@ pub(crate) enum Json {
     Object(Vec<(String, Json)>),
     /// The elements of a list.
     List(Vec<Json>),
-    /// Any other value, as it is written.
+    /// Any other value, as verbatim JSON text.
     Leaf(String),
 }
 
 impl Json {
-    /// A string.
-    pub(crate) fn text(text: &str) -> Self {
-        Self::Leaf(quoted(text))
+    /// Creates a JSON string.
+    pub(crate) fn string(string: &str) -> Self {
+        Self::Leaf(quote(string))
     }
 
-    /// Adds a field at the end of an object. Other values stay as they are.
+    /// Appends a field to an object. Does nothing for other values.
     pub(crate) fn push(&mut self, name: &str, value: Self) {
         if let Self::Object(fields) = self {
             fields.push((name.to_owned(), value));
@@ -36,8 +36,8 @@ impl Json {
         match fields.iter_mut().find(|(field, _)| field == name) {
             Some((_, old)) => *old = value,
             None => {
-                let at = fields.iter().position(|(field, _)| field == before).unwrap_or(0);
-                fields.insert(at, (name.to_owned(), value));
+                let index = fields.iter().position(|(field, _)| field == before).unwrap_or(0);
+                fields.insert(index, (name.to_owned(), value));
             }
         }
     }
@@ -58,68 +58,72 @@ impl Json {
         }
     }
 
-    /// The text of a file. Each field or element of the outermost value is on a line of its own.
-    pub(crate) fn file(&self) -> String {
-        let mut text = String::new();
-        self.broken(&mut text, 0);
-        text.push('\n');
-        text
+    /// Formats a whole file, with each top-level field or element on its own line.
+    pub(crate) fn to_file_text(&self) -> String {
+        let mut output = String::new();
+        self.write_multiline(&mut output, 0);
+        output.push('\n');
+        output
     }
 
-    fn write(&self, text: &mut String, indent: usize, column: usize) {
-        let line = self.line();
-        match column + line.len() <= WIDTH || self.is_plain() {
-            true => text.push_str(&line),
-            false => self.broken(text, indent),
+    fn write(&self, output: &mut String, indent: usize, column: usize) {
+        let line = self.to_inline();
+        match column + line.len() <= MAX_LINE_WIDTH || self.is_always_inline() {
+            true => output.push_str(&line),
+            false => self.write_multiline(output, indent),
         }
     }
 
-    /// Returns true if a value stays on one line, however long it is. Breaking a list of numbers would not make it
-    /// clearer.
-    fn is_plain(&self) -> bool {
-        let number = |one: &Self| matches!(one, Self::Leaf(leaf) if !leaf.starts_with('"'));
+    /// Returns true if the value stays on one line regardless of its length. Wrapping a list of numbers
+    /// would not make it clearer.
+    fn is_always_inline(&self) -> bool {
+        let is_number = |element: &Self| matches!(element, Self::Leaf(leaf) if !leaf.starts_with('"'));
         match self {
             Self::Leaf(_) => true,
-            Self::List(elements) => elements.iter().all(number),
+            Self::List(elements) => elements.iter().all(is_number),
             Self::Object(fields) => fields.is_empty(),
         }
     }
 
-    fn broken(&self, text: &mut String, indent: usize) {
+    fn write_multiline(&self, output: &mut String, indent: usize) {
         let (brackets, parts): (_, Vec<(String, &Self)>) = match self {
-            Self::Leaf(leaf) => return text.push_str(leaf),
-            Self::List(elements) => (['[', ']'], elements.iter().map(|one| (String::new(), one)).collect()),
-            Self::Object(fields) => {
-                (['{', '}'], fields.iter().map(|(name, one)| (format!("{}: ", quoted(name)), one)).collect())
+            Self::Leaf(leaf) => return output.push_str(leaf),
+            Self::List(elements) => {
+                (['[', ']'], elements.iter().map(|element| (String::new(), element)).collect())
             }
+            Self::Object(fields) => (
+                ['{', '}'],
+                fields.iter().map(|(name, value)| (format!("{}: ", quote(name)), value)).collect(),
+            ),
         };
-        let inner = indent + 2;
-        text.push(brackets[0]);
-        for (n, (name, value)) in parts.iter().enumerate() {
-            let comma = if n == 0 { "" } else { "," };
-            write!(text, "{comma}\n{:inner$}{name}", "").expect("a string takes everything");
-            value.write(text, inner, inner + name.len() + 1);
+        let inner_indent = indent + 2;
+        output.push(brackets[0]);
+        for (index, (name, value)) in parts.iter().enumerate() {
+            let comma = if index == 0 { "" } else { "," };
+            write!(output, "{comma}\n{:inner_indent$}{name}", "").expect("a string takes everything");
+            value.write(output, inner_indent, inner_indent + name.len() + 1);
         }
-        write!(text, "\n{:indent$}{}", "", brackets[1]).expect("a string takes everything");
+        write!(output, "\n{:indent$}{}", "", brackets[1]).expect("a string takes everything");
     }
 
-    fn line(&self) -> String {
+    fn to_inline(&self) -> String {
         match self {
             Self::Leaf(leaf) => leaf.clone(),
             Self::List(elements) => {
-                let parts: Vec<String> = elements.iter().map(Self::line).collect();
+                let parts: Vec<String> = elements.iter().map(Self::to_inline).collect();
                 format!("[{}]", parts.join(", "))
             }
             Self::Object(fields) if fields.is_empty() => "{}".to_owned(),
             Self::Object(fields) => {
-                let field = |(name, value): &(String, Self)| format!("{}: {}", quoted(name), value.line());
+                let field =
+                    |(name, value): &(String, Self)| format!("{}: {}", quote(name), value.to_inline());
                 format!("{{ {} }}", fields.iter().map(field).collect::<Vec<_>>().join(", "))
             }
         }
     }
 }
 
-fn quoted(text: &str) -> String {
+fn quote(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
@@ -128,16 +132,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_fits_stays_on_one_line() {
+    fn values_that_fit_are_written_on_one_line() {
         let mut json = Json::Object(Vec::new());
-        json.push("a\"b", Json::text("é\n"));
+        json.push("a\"b", Json::string("é\n"));
         json.push("none", Json::Object(Vec::new()));
         json.push(
             "few",
-            Json::List(vec![Json::text("x"), Json::Object(vec![("y".into(), Json::text("z"))])]),
+            Json::List(vec![Json::string("x"), Json::Object(vec![("y".into(), Json::string("z"))])]),
         );
         json.push("numbers", Json::List(vec![Json::Leaf("1".into()); 50]));
-        json.push("many", Json::List(vec![Json::text(&"w".repeat(60)); 2]));
+        json.push("many", Json::List(vec![Json::string(&"w".repeat(60)); 2]));
         let numbers = ["1"; 50].join(", ");
         let long = "w".repeat(60);
         let expected = format!(
@@ -153,19 +157,19 @@ mod tests {
 }}
 "#
         );
-        assert_eq!(json.file(), expected);
+        assert_eq!(json.to_file_text(), expected);
     }
 
     #[test]
-    fn fields_are_set_in_their_place() {
+    fn set_replaces_in_place_or_inserts_before_anchor() {
         let mut json = Json::Object(Vec::new());
         for name in ["a", "b", "c"] {
-            json.push(name, Json::text(name));
+            json.push(name, Json::string(name));
         }
-        json.set("b", Json::text("new"), "a");
-        json.set("x", Json::text("x"), "c");
-        json.set("y", Json::text("y"), "nobody");
+        json.set("b", Json::string("new"), "a");
+        json.set("x", Json::string("x"), "c");
+        json.set("y", Json::string("y"), "nobody");
         json.remove("a");
-        assert_eq!(json.line(), r#"{ "y": "y", "b": "new", "x": "x", "c": "c" }"#);
+        assert_eq!(json.to_inline(), r#"{ "y": "y", "b": "new", "x": "x", "c": "c" }"#);
     }
 }

@@ -1,33 +1,33 @@
-//! Translates what JSON5 allows beyond JSON with comments: names without quotes, strings in single quotes, and numbers
+//! Converts JSON5 syntax to JSON with comments: unquoted keys, single-quoted strings, and numbers
 //! such as `+1`, `.5` and `0xff`.
 //!
-//! A JSON5 reader would return values without their places. Here every replacement knows the bytes that it came from,
-//! so a mistake is shown where it was typed.
+//! A JSON5 parser would discard source positions. Here each replacement keeps its original byte
+//! range, so errors point at what the user typed.
 
 use std::ops::Range;
 
-/// The parts of the text that are not JSON, each with its JSON, in the order of the text.
+/// Returns each byte range that is not valid JSON with its replacement, in source order.
 pub(crate) fn replacements(text: &str) -> Vec<(Range<usize>, String)> {
-    let mut found = Vec::new();
-    let mut at = 0;
-    while let Some(next) = text[at..].chars().next() {
-        let rest = &text[at..];
-        let (length, json) = match next {
-            '/' => (comment(rest), None),
-            '"' | '\'' => string(rest, next),
-            'a'..='z' | 'A'..='Z' | '_' | '$' => name(rest),
-            '0'..='9' | '+' | '-' | '.' => number(rest),
-            _ => (next.len_utf8(), None),
+    let mut edits = Vec::new();
+    let mut offset = 0;
+    while let Some(ch) = text[offset..].chars().next() {
+        let rest = &text[offset..];
+        let (length, json) = match ch {
+            '/' => (comment_length(rest), None),
+            '"' | '\'' => scan_string(rest, ch),
+            'a'..='z' | 'A'..='Z' | '_' | '$' => scan_name(rest),
+            '0'..='9' | '+' | '-' | '.' => scan_number(rest),
+            _ => (ch.len_utf8(), None),
         };
-        let end = at + length;
-        found.extend(json.filter(|json| json != &text[at..end]).map(|json| (at..end, json)));
-        at = end;
+        let end = offset + length;
+        edits.extend(json.filter(|json| json != &text[offset..end]).map(|json| (offset..end, json)));
+        offset = end;
     }
-    found
+    edits
 }
 
 /// The length of the comment that begins here, or 1 if the slash does not begin a comment.
-fn comment(text: &str) -> usize {
+fn comment_length(text: &str) -> usize {
     match text.as_bytes().get(1) {
         Some(b'/') => text.find('\n').unwrap_or(text.len()),
         Some(b'*') => text[2..].find("*/").map_or(text.len(), |end| end + 4),
@@ -35,53 +35,53 @@ fn comment(text: &str) -> usize {
     }
 }
 
-/// The length of a string, and the string as JSON. A string that does not end on its line is left as it is.
-fn string(text: &str, quote: char) -> (usize, Option<String>) {
+/// Returns a string literal's length and its JSON form. An unterminated string is left unchanged.
+fn scan_string(text: &str, quote: char) -> (usize, Option<String>) {
     let mut json = "\"".to_owned();
     let mut rest = text.char_indices().skip(1);
-    while let Some((at, next)) = rest.next() {
-        match next {
-            _ if next == quote => return (at + 1, Some(json + "\"")),
-            '\n' => return (at, None),
+    while let Some((offset, ch)) = rest.next() {
+        match ch {
+            _ if ch == quote => return (offset + 1, Some(json + "\"")),
+            '\n' => return (offset, None),
             '"' => json.push_str("\\\""),
             '\\' => match rest.next() {
                 Some((_, '\n')) | None => {}
                 Some((_, '\'')) => json.push('\''),
                 Some((_, escaped)) => json.extend(['\\', escaped]),
             },
-            _ => json.push(next),
+            _ => json.push(ch),
         }
     }
     (text.len(), None)
 }
 
-/// The length of a word, and the word in quotes if it is the name of a field.
-fn name(text: &str) -> (usize, Option<String>) {
-    let ends = |c: char| !(c.is_alphanumeric() || c == '_' || c == '$');
-    let length = text.find(ends).unwrap_or(text.len());
+/// Returns an identifier's length, and its quoted form if it is an object key.
+fn scan_name(text: &str) -> (usize, Option<String>) {
+    let is_delimiter = |c: char| !(c.is_alphanumeric() || c == '_' || c == '$');
+    let length = text.find(is_delimiter).unwrap_or(text.len());
     let (word, mut after) = text.split_at(length);
     loop {
         after = after.trim_start();
         match after.starts_with('/') {
-            true => after = &after[comment(after)..],
+            true => after = &after[comment_length(after)..],
             false => break,
         }
     }
     (length, after.starts_with(':').then(|| format!("\"{word}\"")))
 }
 
-/// The length of a number, and the number as JSON.
-fn number(text: &str) -> (usize, Option<String>) {
-    let ends = |c: char| !(c.is_ascii_alphanumeric() || "+-.".contains(c));
-    let length = text.find(ends).unwrap_or(text.len());
-    let typed = text[..length].strip_prefix('+').unwrap_or(&text[..length]);
-    let (sign, size) = typed.strip_prefix('-').map_or(("", typed), |size| ("-", size));
-    let hexadecimal = size.strip_prefix("0x").or(size.strip_prefix("0X"));
+/// Returns a number literal's length and its JSON form.
+fn scan_number(text: &str) -> (usize, Option<String>) {
+    let is_delimiter = |c: char| !(c.is_ascii_alphanumeric() || "+-.".contains(c));
+    let length = text.find(is_delimiter).unwrap_or(text.len());
+    let literal = text[..length].strip_prefix('+').unwrap_or(&text[..length]);
+    let (sign, magnitude) = literal.strip_prefix('-').map_or(("", literal), |magnitude| ("-", magnitude));
+    let hexadecimal = magnitude.strip_prefix("0x").or(magnitude.strip_prefix("0X"));
     let json = match hexadecimal.and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
         Some(number) => number.to_string(),
-        None if size.starts_with('.') => format!("0{size}"),
-        None if size.ends_with('.') => format!("{size}0"),
-        None => size.to_owned(),
+        None if magnitude.starts_with('.') => format!("0{magnitude}"),
+        None if magnitude.ends_with('.') => format!("{magnitude}0"),
+        None => magnitude.to_owned(),
     };
     (length, Some(format!("{sign}{json}")))
 }
@@ -92,14 +92,14 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    fn json(text: &str) -> String {
+    fn to_json(text: &str) -> String {
         let mut json = text.to_owned();
         replacements(text).into_iter().rev().for_each(|(range, text)| json.replace_range(range, &text));
         json
     }
 
     #[test]
-    fn what_only_json5_allows_becomes_json() {
+    fn json5_syntax_is_converted_to_json() {
         let table = [
             ("{ nodes: 3, $schema /* : */ : 'a' }", r#"{ "nodes": 3, "$schema" /* : */ : "a" }"#),
             (r#"['it\'s "so"', 'https://x.org', "it's"]"#, r#"["it's \"so\"", "https://x.org", "it's"]"#),
@@ -107,21 +107,21 @@ mod tests {
             ("'one \\\n line'", "\"one  line\""),
             ("{ a: true } // b: 'c'\n/* d: .5 */", "{ \"a\": true } // b: 'c'\n/* d: .5 */"),
         ];
-        table.iter().for_each(|(text, expected)| assert_eq!(json(text), *expected));
+        table.iter().for_each(|(text, expected)| assert_eq!(to_json(text), *expected));
     }
 
     #[test]
-    fn json_stays_as_it_is() {
+    fn plain_json_is_unchanged() {
         let text = r#"{"a\"b": [1, -0.5, 1e9, "x: 'y' \\", true, null], "c": "é"}"#;
-        assert_eq!(json(text), text);
+        assert_eq!(to_json(text), text);
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn no_text_makes_it_panic(text in r#"[\[\]{}"',:\\/*+.0xa1é\n ]{0,40}"#) {
-            json(&text);
+        fn conversion_never_panics_on_arbitrary_text(text in r#"[\[\]{}"',:\\/*+.0xa1é\n ]{0,40}"#) {
+            to_json(&text);
         }
     }
 }

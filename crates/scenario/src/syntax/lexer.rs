@@ -1,17 +1,17 @@
-//! The lexer for the small languages in a scenario. It splits a text into words, numbers and symbols with their places.
+//! The lexer for predicates, durations and node names. It splits text into words, numbers and
+//! symbols, each with its offset.
 //!
-//! Predicates, durations and names of nodes are read with it. It cannot fail: an unknown character becomes a token of
-//! its own, and the parser refuses it at its place.
+//! It cannot fail: an unknown character becomes a token of its own, which the parser rejects.
 
 use std::fmt;
 use whitewater_check::types::NodeId;
 
 /// The kind of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum TokenKind {
     /// A letter or `_`, then letters, digits and `_`.
     Word,
-    /// Digits, perhaps with a point and more digits.
+    /// Digits, with an optional fractional part.
     Number,
     /// An operator or a bracket.
     Symbol,
@@ -21,13 +21,12 @@ pub(crate) enum Kind {
     End,
 }
 
-/// A piece of the text.
+/// A token and its position in the source text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Token<'a> {
-    /// The kind of the token.
-    pub(crate) kind: Kind,
-    /// Where the token begins, in bytes.
-    pub(crate) at: usize,
+    pub(crate) kind: TokenKind,
+    /// The byte offset of the token.
+    pub(crate) offset: usize,
     /// The text of the token; empty at the end.
     pub(crate) text: &'a str,
 }
@@ -35,121 +34,125 @@ pub(crate) struct Token<'a> {
 impl Token<'_> {
     /// Returns true if the token is exactly this word or symbol.
     pub(crate) fn is(self, text: &str) -> bool {
-        self.kind != Kind::Number && self.text == text && !text.is_empty()
+        self.kind != TokenKind::Number && self.text == text && !text.is_empty()
     }
 
-    /// A mistake at this token.
-    pub(crate) fn mistake(self, message: impl Into<String>) -> Mistake {
-        Mistake { at: self.at, width: self.text.len().max(1), message: message.into(), help: None }
+    /// Creates a syntax error that points at this token.
+    pub(crate) fn error(self, message: impl Into<String>) -> SyntaxError {
+        SyntaxError { at: self.offset, width: self.text.len().max(1), message: message.into(), help: None }
     }
 }
 
 impl fmt::Display for Token<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
-            Kind::End => f.write_str("the end"),
-            Kind::Word | Kind::Number | Kind::Symbol | Kind::Unknown => write!(f, "`{}`", self.text),
+            TokenKind::End => f.write_str("the end"),
+            TokenKind::Word | TokenKind::Number | TokenKind::Symbol | TokenKind::Unknown => {
+                write!(f, "`{}`", self.text)
+            }
         }
     }
 }
 
-/// What is wrong with a short text, and where.
+/// A syntax error in a predicate, duration or other short text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
-    /// Where the wrong piece begins, in bytes from the start of the text.
+pub struct SyntaxError {
+    /// The byte offset of the error.
     pub at: usize,
-    /// How long the wrong piece is, in bytes, at least 1. If the text ends too early, the piece lies after its end.
+    /// The length of the error in bytes, at least 1. For truncated input it extends past the end.
     pub width: usize,
     /// What is wrong, and what was expected.
     pub message: String,
-    /// What was probably meant.
+    /// A suggested correction.
     pub help: Option<String>,
 }
 
-impl Mistake {
-    /// The same mistake with the word that was probably meant, if there is one.
-    pub(crate) fn meant(mut self, word: Option<&str>) -> Self {
+impl SyntaxError {
+    /// Adds a "did you mean" hint if there is a suggestion.
+    pub(crate) fn with_suggestion(mut self, word: Option<&str>) -> Self {
         self.help = word.map(|word| format!("did you mean `{word}`?"));
         self
     }
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for SyntaxError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (at character {})", self.message, self.at + 1)
     }
 }
 
-impl std::error::Error for Mistake {}
+impl std::error::Error for SyntaxError {}
 
 /// Splits a text into tokens. Copy the lexer to look ahead.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lexer<'a> {
     text: &'a str,
-    at: usize,
+    offset: usize,
 }
 
-const DOUBLE: [&str; 4] = ["==", "!=", ">=", "<="];
-const SINGLE: &str = "()[]<>=.,";
+const TWO_CHAR_SYMBOLS: [&str; 4] = ["==", "!=", ">=", "<="];
+const ONE_CHAR_SYMBOLS: &str = "()[]<>=.,";
 
 impl<'a> Lexer<'a> {
     /// Starts at the beginning of `text`.
     pub(crate) fn new(text: &'a str) -> Self {
-        Self { text, at: 0 }
+        Self { text, offset: 0 }
     }
 
     /// The next token; white space before it is skipped.
     pub(crate) fn next(&mut self) -> Token<'a> {
-        let rest = self.text[self.at..].trim_start();
-        let at = self.text.len() - rest.len();
-        let (kind, length) = first(rest);
-        self.at = at + length;
-        Token { kind, at, text: &rest[..length] }
+        let rest = self.text[self.offset..].trim_start();
+        let offset = self.text.len() - rest.len();
+        let (kind, length) = scan_token(rest);
+        self.offset = offset + length;
+        Token { kind, offset, text: &rest[..length] }
     }
 
     /// Like [`Lexer::next`], but a word ends at its first digit, so `h30m` gives `h`.
     pub(crate) fn next_unit(&mut self) -> Token<'a> {
         let mut token = self.next();
-        if token.kind == Kind::Word {
-            token.text = &token.text[..run(token.text, |c| !c.is_ascii_digit())];
-            self.at = token.at + token.text.len();
+        if token.kind == TokenKind::Word {
+            token.text = &token.text[..prefix_length(token.text, |c| !c.is_ascii_digit())];
+            self.offset = token.offset + token.text.len();
         }
         token
     }
 
     /// The next token, without consuming it.
     pub(crate) fn peek(&self) -> Token<'a> {
-        let mut ahead = *self;
-        ahead.next()
+        let mut lookahead = *self;
+        lookahead.next()
     }
 }
 
 /// The kind and the length of the token at the start of `rest`.
-fn first(rest: &str) -> (Kind, usize) {
-    let Some(start) = rest.chars().next() else {
-        return (Kind::End, 0);
+fn scan_token(rest: &str) -> (TokenKind, usize) {
+    let Some(first_char) = rest.chars().next() else {
+        return (TokenKind::End, 0);
     };
-    if start.is_ascii_digit() {
-        return (Kind::Number, number_length(rest));
+    if first_char.is_ascii_digit() {
+        return (TokenKind::Number, number_length(rest));
     }
-    if start.is_ascii_alphabetic() || start == '_' {
-        return (Kind::Word, run(rest, |c| c.is_ascii_alphanumeric() || c == '_'));
+    if first_char.is_ascii_alphabetic() || first_char == '_' {
+        return (TokenKind::Word, prefix_length(rest, |c| c.is_ascii_alphanumeric() || c == '_'));
     }
-    if DOUBLE.iter().any(|symbol| rest.starts_with(symbol)) {
-        return (Kind::Symbol, 2);
+    if TWO_CHAR_SYMBOLS.iter().any(|symbol| rest.starts_with(symbol)) {
+        return (TokenKind::Symbol, 2);
     }
-    let kind = if SINGLE.contains(start) { Kind::Symbol } else { Kind::Unknown };
-    (kind, start.len_utf8())
+    let kind = if ONE_CHAR_SYMBOLS.contains(first_char) { TokenKind::Symbol } else { TokenKind::Unknown };
+    (kind, first_char.len_utf8())
 }
 
 fn number_length(rest: &str) -> usize {
-    let whole = run(rest, |c| c.is_ascii_digit());
-    let fraction = rest[whole..].strip_prefix('.').map_or(0, |rest| run(rest, |c| c.is_ascii_digit()));
-    if fraction == 0 { whole } else { whole + 1 + fraction }
+    let integer_length = prefix_length(rest, |c| c.is_ascii_digit());
+    let fraction_length = rest[integer_length..]
+        .strip_prefix('.')
+        .map_or(0, |rest| prefix_length(rest, |c| c.is_ascii_digit()));
+    if fraction_length == 0 { integer_length } else { integer_length + 1 + fraction_length }
 }
 
-fn run(text: &str, belongs: impl Fn(char) -> bool) -> usize {
-    text.find(|c| !belongs(c)).unwrap_or(text.len())
+fn prefix_length(text: &str, accepts: impl Fn(char) -> bool) -> usize {
+    text.find(|c| !accepts(c)).unwrap_or(text.len())
 }
 
 /// Returns true if a word has the form of a node's name: `n` and digits.
@@ -158,8 +161,8 @@ pub(crate) fn looks_like_node(word: &str) -> bool {
         .is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit()))
 }
 
-/// The node with this name, from `n1` to `n63`.
-pub(crate) fn node_of_name(word: &str) -> Option<NodeId> {
+/// Parses a node name from `n1` to `n63`.
+pub(crate) fn parse_node_name(word: &str) -> Option<NodeId> {
     let digits = word.strip_prefix('n').filter(|digits| looks_like_node(word) && !digits.starts_with('0'))?;
     let number = digits.parse::<u8>().ok().filter(|&number| usize::from(number) <= NodeId::MAX)?;
     Some(NodeId(number - 1))
@@ -169,23 +172,23 @@ pub(crate) fn node_of_name(word: &str) -> Option<NodeId> {
 mod tests {
     use super::*;
 
-    fn all(text: &str) -> Vec<(Kind, usize, &str)> {
+    fn tokenize(text: &str) -> Vec<(TokenKind, usize, &str)> {
         let mut lexer = Lexer::new(text);
         let mut tokens = Vec::new();
         loop {
             let token = lexer.next();
-            tokens.push((token.kind, token.at, token.text));
-            if token.kind == Kind::End {
+            tokens.push((token.kind, token.offset, token.text));
+            if token.kind == TokenKind::End {
                 return tokens;
             }
         }
     }
 
     #[test]
-    fn tokens_keep_their_places() {
-        use Kind::{End, Number, Symbol, Unknown, Word};
+    fn tokens_have_kind_offset_and_text() {
+        use TokenKind::{End, Number, Symbol, Unknown, Word};
         assert_eq!(
-            all(" n3.commit>= 10"),
+            tokenize(" n3.commit>= 10"),
             [
                 (Word, 1, "n3"),
                 (Symbol, 3, "."),
@@ -195,21 +198,21 @@ mod tests {
                 (End, 15, "")
             ]
         );
-        assert_eq!(all("1.5s"), [(Number, 0, "1.5"), (Word, 3, "s"), (End, 4, "")]);
+        assert_eq!(tokenize("1.5s"), [(Number, 0, "1.5"), (Word, 3, "s"), (End, 4, "")]);
         assert_eq!(
-            all("1..2"),
+            tokenize("1..2"),
             [(Number, 0, "1"), (Symbol, 1, "."), (Symbol, 2, "."), (Number, 3, "2"), (End, 4, "")]
         );
-        assert_eq!(all("é!"), [(Unknown, 0, "é"), (Unknown, 2, "!"), (End, 3, "")]);
-        assert_eq!(all("  "), [(End, 2, "")]);
+        assert_eq!(tokenize("é!"), [(Unknown, 0, "é"), (Unknown, 2, "!"), (End, 3, "")]);
+        assert_eq!(tokenize("  "), [(End, 2, "")]);
     }
 
     #[test]
-    fn nodes_are_named_from_one_to_sixty_three() {
-        assert_eq!(node_of_name("n1"), Some(NodeId(0)));
-        assert_eq!(node_of_name("n63"), Some(NodeId(62)));
-        for wrong in ["n0", "n64", "n01", "n", "N1", "n1x", "m1", "", "n999999999999"] {
-            assert_eq!(node_of_name(wrong), None, "{wrong}");
+    fn only_n1_to_n63_are_valid_node_names() {
+        assert_eq!(parse_node_name("n1"), Some(NodeId(0)));
+        assert_eq!(parse_node_name("n63"), Some(NodeId(62)));
+        for invalid in ["n0", "n64", "n01", "n", "N1", "n1x", "m1", "", "n999999999999"] {
+            assert_eq!(parse_node_name(invalid), None, "{invalid}");
         }
         assert!(
             looks_like_node("n64")

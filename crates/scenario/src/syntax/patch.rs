@@ -1,235 +1,245 @@
-//! A file with settings put into it. It still knows where every byte came from.
+//! A file's text with `--set` overrides applied, which tracks the origin of every byte.
 
 use crate::syntax::problem::Problem;
-use crate::syntax::setting::{Goes, Segment, Setting};
-use crate::syntax::spans::{Inner, Node};
+use crate::syntax::setting::{Segment, SegmentKind, Setting};
+use crate::syntax::spans::{Contents, JsonNode};
 use std::ops::Range;
 
-/// A text made of pieces of the file and of settings.
+/// Text assembled from fragments of the file and of overrides.
 #[derive(Debug)]
-pub(crate) struct Patched {
+pub(crate) struct PatchedText {
     text: String,
-    pieces: Vec<Piece>,
+    fragments: Vec<Fragment>,
 }
 
-/// Where a piece of the text came from.
+/// The origin of a contiguous part of the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Piece {
-    /// How long the piece is.
+struct Fragment {
+    /// The length in the patched text, in bytes.
     length: usize,
-    /// The source: 0 is the file, n is the n-th setting.
+    /// The source: 0 is the file, n is the nth override.
     source: usize,
-    /// The bytes of the source. If their number is not `length`, every byte of the piece stands for all of them.
-    from: Range<usize>,
+    /// The byte range in the source. If its length differs from `length`, each byte of the fragment
+    /// maps to the whole range.
+    source_range: Range<usize>,
 }
 
-impl Piece {
+impl Fragment {
     fn is_verbatim(&self) -> bool {
-        self.length == self.from.len()
+        self.length == self.source_range.len()
     }
 
-    /// The part of the piece between two positions.
-    fn part(&self, part: Range<usize>) -> Self {
-        let from = match self.is_verbatim() {
-            true => self.from.start + part.start..self.from.start + part.end,
-            false => self.from.clone(),
+    /// Returns a subrange of the fragment.
+    fn slice(&self, slice: Range<usize>) -> Self {
+        let source_range = match self.is_verbatim() {
+            true => self.source_range.start + slice.start..self.source_range.start + slice.end,
+            false => self.source_range.clone(),
         };
-        Self { length: part.len(), source: self.source, from }
+        Self { length: slice.len(), source: self.source, source_range }
     }
 }
 
-/// A text to put in, and the bytes of the source that it comes from.
+/// Text to insert, and the source range that it maps to.
 type Insert = (String, Range<usize>);
 
-impl Patched {
-    /// A text that consists of the file alone.
+impl PatchedText {
+    /// Wraps a file's unmodified text.
     pub(crate) fn new(text: String) -> Self {
-        let whole = Piece { length: text.len(), source: 0, from: 0..text.len() };
-        Self { text, pieces: vec![whole] }
+        let fragment = Fragment { length: text.len(), source: 0, source_range: 0..text.len() };
+        Self { text, fragments: vec![fragment] }
     }
 
-    /// Replaces these bytes of the file by JSON, which then has the same origin.
+    /// Replaces a byte range of the file with JSON that maps back to that range.
     pub(crate) fn replace(&mut self, range: Range<usize>, json: String) {
         self.splice(range.clone(), 0, vec![(json, range)]);
     }
 
-    /// Blanks out comments and trailing commas. Nothing moves.
+    /// Blanks out comments and trailing commas, preserving all offsets.
     ///
     /// # Errors
     ///
-    /// The place of a `/` that begins no comment.
+    /// The offset of a `/` that does not start a comment.
     pub(crate) fn strip_comments(&mut self) -> Result<(), usize> {
-        let before = self.text.clone();
+        let original = self.text.clone();
         json_strip_comments::strip(&mut self.text).map_err(|_| {
-            let differs = before.bytes().zip(self.text.bytes()).rposition(|(a, b)| a != b);
-            self.origin(&(differs.unwrap_or(0)..before.len())).1.start
+            let last_change = original.bytes().zip(self.text.bytes()).rposition(|(a, b)| a != b);
+            self.origin(&(last_change.unwrap_or(0)..original.len())).1.start
         })
     }
 
-    /// The text.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }
 
-    /// Returns the text and drops everything else.
+    /// Returns the text, discarding the origins.
     pub(crate) fn into_text(self) -> String {
         self.text
     }
 
-    /// The source of these bytes, and their place in it. If there are several sources, the first one counts.
+    /// Maps a byte range to its source and the range there. If it spans several sources, the first
+    /// wins.
     pub(crate) fn origin(&self, range: &Range<usize>) -> (usize, Range<usize>) {
         let mut start = 0;
-        let mut found: Option<(usize, Range<usize>)> = None;
-        for piece in &self.pieces {
-            let (low, high) = (range.start.max(start), range.end.min(start + piece.length));
-            let last = start + piece.length == self.text.len();
-            if low < high || (found.is_none() && last) {
-                let part = piece.part(low.min(start + piece.length) - start..high.max(low) - start);
-                match &mut found {
-                    None => found = Some((part.source, part.from)),
-                    Some((source, from)) if *source == part.source => from.end = from.end.max(part.from.end),
+        let mut origin: Option<(usize, Range<usize>)> = None;
+        for fragment in &self.fragments {
+            let (low, high) = (range.start.max(start), range.end.min(start + fragment.length));
+            let is_last = start + fragment.length == self.text.len();
+            if low < high || (origin.is_none() && is_last) {
+                let overlap = fragment.slice(low.min(start + fragment.length) - start..high.max(low) - start);
+                match &mut origin {
+                    None => origin = Some((overlap.source, overlap.source_range)),
+                    Some((source, merged)) if *source == overlap.source => {
+                        merged.end = merged.end.max(overlap.source_range.end)
+                    }
                     Some(_) => break,
                 }
             }
-            start += piece.length;
+            start += fragment.length;
         }
-        found.unwrap_or((0, range.clone()))
+        origin.unwrap_or((0, range.clone()))
     }
 
-    /// Puts the value of the n-th setting, counted from 1, where its path leads. Missing parts of the path are added.
+    /// Applies the override with this 1-based number, creating any missing parts of its path.
     ///
     /// # Errors
     ///
-    /// What is wrong with the setting, at its place in the argument.
-    pub(crate) fn apply(&mut self, number: usize, setting: &Setting) -> Result<(), Problem> {
-        // A file that is nested too deep is refused later, when it is read.
-        let Ok(tree) = Node::read(&self.text) else { return Ok(()) };
+    /// If the path does not fit the file. The problem's range refers to the `--set` argument.
+    pub(crate) fn apply(&mut self, setting_number: usize, setting: &Setting) -> Result<(), Problem> {
+        // Excessive nesting is reported later, when the file is deserialized.
+        let Ok(tree) = JsonNode::parse(&self.text) else { return Ok(()) };
         let mut node = &tree;
-        for (n, segment) in setting.path().iter().enumerate() {
-            let Some(spot) = node.child(segment.step()) else {
-                let (range, inserts) = addition(node, setting, n)?;
-                self.splice(range, number, inserts);
+        for (depth, segment) in setting.path().iter().enumerate() {
+            let Some(child) = node.child(segment.step()) else {
+                let (range, inserts) = insertion_for(node, setting, depth)?;
+                self.splice(range, setting_number, inserts);
                 return Ok(());
             };
-            node = spot.node;
+            node = child.node;
         }
-        self.splice(node.range.clone(), number, value(setting));
+        self.splice(node.range.clone(), setting_number, value_inserts(setting));
         Ok(())
     }
 
-    /// Blanks out these bytes. Nothing moves.
+    /// Replaces a byte range with spaces, preserving all offsets.
     pub(crate) fn blank(&mut self, range: Range<usize>) {
         let blank = |byte| if byte == b'\n' { '\n' } else { ' ' };
         let blanks: String = self.text[range.clone()].bytes().map(blank).collect();
         self.text.replace_range(range, &blanks);
     }
 
-    /// Inserts text at `at`, which must not be 0. The text has the origin of the byte before it.
-    pub(crate) fn insert(&mut self, at: usize, text: String) {
-        let (source, from) = self.origin(&(at - 1..at));
-        self.splice(at..at, source, vec![(text, from)]);
+    /// Inserts text at `offset`, which must not be 0. The text has the origin of the byte before it.
+    pub(crate) fn insert(&mut self, offset: usize, text: String) {
+        let (source, origin) = self.origin(&(offset - 1..offset));
+        self.splice(offset..offset, source, vec![(text, origin)]);
     }
 
     fn splice(&mut self, range: Range<usize>, source: usize, inserts: Vec<Insert>) {
-        let mut pieces = self.cut(0..range.start);
+        let mut fragments = self.fragments_in(0..range.start);
         let mut inserted = String::new();
-        for (text, from) in inserts {
-            pieces.push(Piece { length: text.len(), source, from });
+        for (text, origin) in inserts {
+            fragments.push(Fragment { length: text.len(), source, source_range: origin });
             inserted.push_str(&text);
         }
-        pieces.extend(self.cut(range.end..self.text.len()));
+        fragments.extend(self.fragments_in(range.end..self.text.len()));
         self.text.replace_range(range, &inserted);
-        self.pieces = pieces;
+        self.fragments = fragments;
     }
 
-    /// The pieces of a part of the text.
-    fn cut(&self, range: Range<usize>) -> Vec<Piece> {
+    /// The fragments that cover a byte range, trimmed to it.
+    fn fragments_in(&self, range: Range<usize>) -> Vec<Fragment> {
         let mut start = 0;
-        let mut parts = Vec::new();
-        for piece in &self.pieces {
-            let (low, high) = (range.start.max(start), range.end.min(start + piece.length));
+        let mut slices = Vec::new();
+        for fragment in &self.fragments {
+            let (low, high) = (range.start.max(start), range.end.min(start + fragment.length));
             if low < high {
-                parts.push(piece.part(low - start..high - start));
+                slices.push(fragment.slice(low - start..high - start));
             }
-            start += piece.length;
+            start += fragment.length;
         }
-        parts
+        slices
     }
 }
 
-/// What to insert, and where, to add the rest of a setting's path from step `n` on. `node` is the value that has no
-/// such child.
-fn addition(node: &Node, setting: &Setting, n: usize) -> Result<(Range<usize>, Vec<Insert>), Problem> {
-    let segment = &setting.path()[n];
+/// Returns where and what to insert to create an override's path from segment `depth` on. `node` is the
+/// value that lacks this child.
+fn insertion_for(
+    node: &JsonNode,
+    setting: &Setting,
+    depth: usize,
+) -> Result<(Range<usize>, Vec<Insert>), Problem> {
+    let segment = &setting.path()[depth];
     let comma = |empty: bool| if empty { "" } else { ", " };
-    match (&node.inner, &segment.goes) {
-        (Inner::Object(members), Goes::Field(name)) => {
-            let mut inserts = vec![key(segment, name)];
-            inserts.extend(nested(setting, n + 1)?);
+    match (&node.contents, &segment.kind) {
+        (Contents::Object(members), SegmentKind::Field(name)) => {
+            let mut inserts = vec![key_insert(segment, name)];
+            inserts.extend(nested_value(setting, depth + 1)?);
             inserts.push((comma(members.is_empty()).to_owned(), segment.range.clone()));
             Ok((node.range.start + 1..node.range.start + 1, inserts))
         }
-        (Inner::List(nodes), Goes::Item(index)) if *index == nodes.len() => {
+        (Contents::List(nodes), SegmentKind::Item(index)) if *index == nodes.len() => {
             let mut inserts = vec![(comma(nodes.is_empty()).to_owned(), segment.range.clone())];
-            inserts.extend(nested(setting, n + 1)?);
+            inserts.extend(nested_value(setting, depth + 1)?);
             Ok((node.range.end - 1..node.range.end - 1, inserts))
         }
-        (Inner::List(nodes), Goes::Item(_)) => {
+        (Contents::List(nodes), SegmentKind::Item(_)) => {
             let message =
                 format!("index out of range: the list has length {0}; use index {0} to append", nodes.len());
             Err(Problem::new(segment.range.clone(), message))
         }
-        (Inner::List(_), Goes::Field(_)) => {
+        (Contents::List(_), SegmentKind::Field(_)) => {
             Err(Problem::new(segment.range.clone(), "a list has no fields: expected an index such as `[0]`"))
         }
-        (Inner::Object(_), Goes::Item(_)) => {
+        (Contents::Object(_), SegmentKind::Item(_)) => {
             Err(Problem::new(segment.range.clone(), "cannot index an object: expected the name of a field"))
         }
-        (Inner::Leaf, _) => {
+        (Contents::Leaf, _) => {
             Err(Problem::new(segment.range.clone(), "the parent value is not an object or a list"))
         }
     }
 }
 
-/// The value of a setting, inside the objects and lists that the rest of its path needs.
-fn nested(setting: &Setting, from: usize) -> Result<Vec<Insert>, Problem> {
-    let (mut before, mut after) = (Vec::new(), Vec::new());
-    for segment in &setting.path()[from..] {
-        let at = || segment.range.clone();
-        match &segment.goes {
-            Goes::Field(name) => {
-                before.extend([("{".to_owned(), at()), key(segment, name)]);
-                after.push(("}".to_owned(), at()));
+/// An override's value, wrapped in the objects and lists that the rest of its path requires.
+fn nested_value(setting: &Setting, depth: usize) -> Result<Vec<Insert>, Problem> {
+    let (mut opening, mut closing) = (Vec::new(), Vec::new());
+    for segment in &setting.path()[depth..] {
+        let segment_range = || segment.range.clone();
+        match &segment.kind {
+            SegmentKind::Field(name) => {
+                opening.extend([("{".to_owned(), segment_range()), key_insert(segment, name)]);
+                closing.push(("}".to_owned(), segment_range()));
             }
-            Goes::Item(0) => {
-                before.push(("[".to_owned(), at()));
-                after.push(("]".to_owned(), at()));
+            SegmentKind::Item(0) => {
+                opening.push(("[".to_owned(), segment_range()));
+                closing.push(("]".to_owned(), segment_range()));
             }
-            Goes::Item(_) => {
-                return Err(Problem::new(at(), "this list does not exist yet; use index 0 to create it"));
+            SegmentKind::Item(_) => {
+                return Err(Problem::new(
+                    segment_range(),
+                    "this list does not exist yet; use index 0 to create it",
+                ));
             }
         }
     }
-    before.extend(value(setting));
-    before.extend(after.into_iter().rev());
-    Ok(before)
+    opening.extend(value_inserts(setting));
+    opening.extend(closing.into_iter().rev());
+    Ok(opening)
 }
 
-fn key(segment: &Segment, name: &str) -> Insert {
+fn key_insert(segment: &Segment, name: &str) -> Insert {
     (format!("\"{name}\": "), segment.range.clone())
 }
 
-/// The value of a setting as JSON. In a string without escapes every byte keeps its place.
-fn value(setting: &Setting) -> Vec<Insert> {
-    let place = setting.value();
+/// An override's value as JSON. In a string without escapes, each byte keeps its exact origin.
+fn value_inserts(setting: &Setting) -> Vec<Insert> {
+    let range = setting.value_range();
     if let Some(json) = setting.as_json() {
-        return vec![(json.to_owned(), place)];
+        return vec![(json.to_owned(), range)];
     }
     let text = setting.as_text();
     let quoted = serde_json::Value::from(text).to_string();
     if quoted.len() != text.len() + 2 {
-        return vec![(quoted, place)];
+        return vec![(quoted, range)];
     }
-    let quote = |at: usize| ("\"".to_owned(), at..at);
-    vec![quote(place.start), (text.to_owned(), place.clone()), quote(place.end)]
+    let quote = |offset: usize| ("\"".to_owned(), offset..offset);
+    vec![quote(range.start), (text.to_owned(), range.clone()), quote(range.end)]
 }

@@ -1,11 +1,11 @@
 //! The path to a value in a scenario file, such as `network.loss` or `chaos[0].pick[2].for`.
 //!
-//! An open value is drawn at the address of its path, and a mistake is shown at the place that its path leads to. A
-//! path refers to its parent on the stack, so it allocates nothing.
+//! Paths key the sampling of random values and locate errors. A path borrows its parent from the
+//! stack, so it needs no allocation.
 
 use std::fmt;
 
-/// A path: the path of the parent, and one more step.
+/// A JSON path, as a parent path and one more step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Path<'a> {
     /// The whole file.
@@ -18,7 +18,7 @@ pub(crate) enum Path<'a> {
 
 /// One step of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step<'a> {
+pub(crate) enum PathStep<'a> {
     /// Into a field of an object.
     Field(&'a str),
     /// Into an element of a list, counted from 0.
@@ -37,11 +37,11 @@ impl<'a> Path<'a> {
     }
 
     /// The steps from the root.
-    pub(crate) fn steps(&self) -> Vec<Step<'a>> {
+    pub(crate) fn steps(&self) -> Vec<PathStep<'a>> {
         let (parent, step) = match self {
             Self::Root => return Vec::new(),
-            Self::Field(parent, name) => (parent, Step::Field(name)),
-            Self::Item(parent, index) => (parent, Step::Item(*index)),
+            Self::Field(parent, name) => (parent, PathStep::Field(name)),
+            Self::Item(parent, index) => (parent, PathStep::Item(*index)),
         };
         let mut steps = parent.steps();
         steps.push(step);
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_read_as_one_would_write_them() {
+    fn path_displays_with_dots_and_brackets() {
         let root = Path::Root;
         let chaos = root.field("chaos");
         let (first, network) = (chaos.item(0), root.field("network"));

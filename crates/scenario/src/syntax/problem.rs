@@ -1,53 +1,52 @@
-//! An error or warning at a place in the text, and the conversion of serde's errors.
+//! Errors and warnings with byte ranges, and the conversion of serde's errors.
 
 use crate::syntax::diagnostic::Severity;
 use std::ops::Range;
 
-/// The most mistakes that are looked for.
-pub(crate) const MOST: usize = 50;
+/// The maximum number of errors to collect.
+pub(crate) const MAX_PROBLEMS: usize = 50;
 
-/// A mistake in these bytes of the text.
+/// An error or warning about a byte range of the text.
 #[derive(Debug)]
 pub(crate) struct Problem {
-    /// The place of the mistake.
     pub(crate) range: Range<usize>,
     /// What is wrong, and what was expected.
     pub(crate) message: String,
-    /// What was probably meant.
+    /// A suggested correction.
     pub(crate) help: Option<String>,
-    /// How serious it is.
     pub(crate) severity: Severity,
 }
 
 impl Problem {
-    /// An error at this place.
+    /// Creates an error for a byte range.
     pub(crate) fn new(range: Range<usize>, message: impl Into<String>) -> Self {
         Self { range, message: message.into(), help: None, severity: Severity::Error }
     }
 }
 
-/// The byte at which the reader stopped.
-pub(crate) fn offset(text: &str, error: &serde_json::Error) -> usize {
-    let before = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum::<usize>();
-    before + error.column().saturating_sub(1)
+/// The byte offset at which the JSON parser stopped.
+pub(crate) fn error_offset(text: &str, error: &serde_json::Error) -> usize {
+    let line_start =
+        text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum::<usize>();
+    line_start + error.column().saturating_sub(1)
 }
 
-/// A message of the reader without its place, in words for people who do not know the reader's types.
-pub(crate) fn bare(message: &str) -> String {
+/// Strips the position from a serde message and replaces Rust terms with JSON terms.
+pub(crate) fn simplify_message(message: &str) -> String {
     let end = message.rfind(" at line ").unwrap_or(message.len());
     let message = &message[..end];
     if let Some((_, expected)) =
         message.split_once(", expected").filter(|_| message.starts_with("invalid length"))
     {
         return match expected.contains("tuple") {
-            true => PAIR.to_owned(),
+            true => PAIR_MESSAGE.to_owned(),
             false => format!("invalid type: list, expected{expected}"),
         };
     }
     if is_too_large(message) {
         return format!("expected a whole number up to {}", u64::MAX);
     }
-    let words = [
+    let rewrites = [
         ("unknown variant", "unknown name"),
         ("invalid type: sequence", "invalid type: list"),
         ("invalid type: map", "invalid type: object"),
@@ -57,13 +56,15 @@ pub(crate) fn bare(message: &str) -> String {
         ("expected u64", "expected a whole number"),
         ("expected a tuple of size 2", "expected two values"),
     ];
-    words.iter().fold(message.to_owned(), |message, (theirs, ours)| message.replacen(theirs, ours, 1))
+    rewrites.iter().fold(message.to_owned(), |message, (serde_text, replacement)| {
+        message.replacen(serde_text, replacement, 1)
+    })
 }
 
-/// The message about a wrong pair of values.
-pub(crate) const PAIR: &str = "expected two values: [min, max]";
+/// The error message for a malformed pair.
+pub(crate) const PAIR_MESSAGE: &str = "expected two values: [min, max]";
 
-/// Returns true if a message is about a whole number that is too large. The reader takes such a number for a fraction.
+/// Returns true if the message is about an integer overflow, which serde reports as a float.
 fn is_too_large(message: &str) -> bool {
     let number = message.strip_prefix("invalid type: floating point `").and_then(|rest| rest.split_once('`'));
     let too_large = |number: &str| number.parse().is_ok_and(|number: f64| number >= u64::MAX as f64);

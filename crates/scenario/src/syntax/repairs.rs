@@ -1,82 +1,93 @@
-//! Where a text was repaired: what was taken out of it, and what was put in.
+//! Tracks what error recovery removed from a text and inserted into it.
 //!
-//! `check` uses this to know which values it can rely on. All places are bytes of the text as it is now.
+//! Validation uses this to tell which values it can rely on. All ranges refer to the repaired text.
 
 use crate::syntax::suggest::nearest;
 use std::ops::Range;
 
-/// The places at which a text was repaired.
+/// The removals and placeholders in a repaired text.
 #[derive(Debug, Default)]
-pub(crate) struct Mended {
-    taken_out: Vec<TakenOut>,
-    put_in: Vec<Range<usize>>,
+pub(crate) struct Repairs {
+    removals: Vec<Removal>,
+    placeholders: Vec<Range<usize>>,
 }
 
 /// An element or a field that was blanked out.
 #[derive(Debug)]
-struct TakenOut {
+struct Removal {
     range: Range<usize>,
-    /// Where the object or list that contained it begins, if that may lack it now.
+    /// The offset of the enclosing object or list, if the removal may have left it incomplete.
     parent: Option<usize>,
     /// The name, if it was a field.
     name: Option<String>,
 }
 
-impl Mended {
-    /// Notes that an element, or the field with this name, was taken out of the object or list that begins at `parent`.
-    pub(crate) fn take_out(&mut self, range: Range<usize>, parent: Option<usize>, name: Option<String>) {
-        self.taken_out.push(TakenOut { range, parent, name });
+impl Repairs {
+    /// Records the removal of an element or named field from the container that starts at `parent`.
+    pub(crate) fn record_removal(
+        &mut self,
+        range: Range<usize>,
+        parent: Option<usize>,
+        name: Option<String>,
+    ) {
+        self.removals.push(Removal { range, parent, name });
     }
 
-    /// Notes that this text was put in as a stand-in.
-    pub(crate) fn put_in(&mut self, range: Range<usize>) {
-        self.move_behind(&range);
-        self.put_in.push(range);
+    /// Records that a placeholder was inserted at `range`.
+    pub(crate) fn record_placeholder(&mut self, range: Range<usize>) {
+        self.shift_after(&range);
+        self.placeholders.push(range);
     }
 
-    /// Moves all places after the start of a text that was put in.
-    pub(crate) fn move_behind(&mut self, put_in: &Range<usize>) {
-        for gone in &mut self.taken_out {
-            moved(&mut gone.range, put_in);
-            gone.parent = gone.parent.map(|at| if at >= put_in.start { at + put_in.len() } else { at });
+    /// Shifts all recorded ranges to account for an insertion.
+    pub(crate) fn shift_after(&mut self, inserted: &Range<usize>) {
+        for removal in &mut self.removals {
+            shift_range(&mut removal.range, inserted);
+            removal.parent = removal
+                .parent
+                .map(|offset| if offset >= inserted.start { offset + inserted.len() } else { offset });
         }
-        self.put_in.iter_mut().for_each(|one| moved(one, put_in));
+        self.placeholders.iter_mut().for_each(|range| shift_range(range, inserted));
     }
 
-    /// Returns true if something was taken directly out of the object or list that begins there.
-    pub(crate) fn lost(&self, parent: usize) -> bool {
-        self.taken_out.iter().any(|gone| gone.parent == Some(parent))
+    /// Returns true if a direct child was removed from the container that starts at `parent`.
+    pub(crate) fn has_removal_in(&self, parent: usize) -> bool {
+        self.removals.iter().any(|removal| removal.parent == Some(parent))
     }
 
-    /// Returns true if a field with this name, or with one that is close to it, was taken out there.
-    pub(crate) fn gone(&self, parent: usize, name: &str) -> bool {
-        let close =
-            |gone: &TakenOut| gone.name.as_deref().is_some_and(|gone| nearest(gone, [name]).is_some());
-        self.taken_out.iter().any(|gone| gone.parent == Some(parent) && close(gone))
+    /// Returns true if a field with this or a similar name was removed from the object at `parent`.
+    pub(crate) fn field_was_removed(&self, parent: usize, name: &str) -> bool {
+        let has_similar_name = |removed: &Removal| {
+            removed.name.as_deref().is_some_and(|removed| nearest(removed, [name]).is_some())
+        };
+        self.removals.iter().any(|removal| removal.parent == Some(parent) && has_similar_name(removal))
     }
 
-    /// Returns true if these bytes are a stand-in.
-    pub(crate) fn stands_in(&self, range: &Range<usize>) -> bool {
-        self.put_in.iter().any(|put_in| within(put_in, range))
+    /// Returns true if `range` lies inside a placeholder.
+    pub(crate) fn is_placeholder(&self, range: &Range<usize>) -> bool {
+        self.placeholders.iter().any(|placeholder| contains_range(placeholder, range))
     }
 
-    /// Returns true if something was taken out of these bytes or put into them, or if they are a stand-in themselves.
-    pub(crate) fn touches(&self, range: &Range<usize>) -> bool {
-        self.taken_out.iter().any(|gone| within(range, &gone.range))
-            || self.put_in.iter().any(|put_in| within(range, put_in) || within(put_in, range))
+    /// Returns true if `range` contains a removal or placeholder, or lies inside a placeholder.
+    pub(crate) fn affects(&self, range: &Range<usize>) -> bool {
+        self.removals.iter().any(|removal| contains_range(range, &removal.range))
+            || self
+                .placeholders
+                .iter()
+                .any(|placeholder| contains_range(range, placeholder) || contains_range(placeholder, range))
     }
 }
 
-/// Moves a place, because a text was put in before it or inside it.
-pub(crate) fn moved(place: &mut Range<usize>, put_in: &Range<usize>) {
-    if place.start >= put_in.start {
-        place.start += put_in.len();
+/// Adjusts a range for text that was inserted before or inside it.
+pub(crate) fn shift_range(range: &mut Range<usize>, inserted: &Range<usize>) {
+    if range.start >= inserted.start {
+        range.start += inserted.len();
     }
-    if place.end > put_in.start {
-        place.end += put_in.len();
+    if range.end > inserted.start {
+        range.end += inserted.len();
     }
 }
 
-fn within(outer: &Range<usize>, inner: &Range<usize>) -> bool {
+fn contains_range(outer: &Range<usize>, inner: &Range<usize>) -> bool {
     outer.start <= inner.start && inner.end <= outer.end
 }

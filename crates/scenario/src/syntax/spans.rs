@@ -1,200 +1,201 @@
-//! The places of all values in a JSON text, in bytes.
+//! The byte ranges of all values in a JSON text.
 //!
-//! The reader of values does not keep their places, so this second reader keeps only places. It expects text that is
-//! known to be JSON. Any other text does not make it panic: it returns what it has seen.
+//! Serde discards positions, so this second parser records only positions. It expects valid JSON.
+//! On other input it does not panic, but returns what it has parsed so far.
 
-use crate::syntax::path::Step;
+use crate::syntax::path::PathStep;
 use std::ops::Range;
 
-/// How deep lists and objects may be nested.
-pub(crate) const DEEPEST: usize = 32;
+/// The maximum nesting depth of lists and objects.
+pub(crate) const MAX_DEPTH: usize = 32;
 
-/// A value and its place.
+/// A JSON value and its byte range.
 #[derive(Debug)]
-pub(crate) struct Node {
-    /// From the first byte of the value to the end of its last byte.
+pub(crate) struct JsonNode {
     pub(crate) range: Range<usize>,
-    /// What the value contains.
-    pub(crate) inner: Inner,
+    pub(crate) contents: Contents,
 }
 
-/// What a value contains.
+/// The children of a JSON value.
 #[derive(Debug)]
-pub(crate) enum Inner {
+pub(crate) enum Contents {
     /// The fields of an object.
     Object(Vec<Member>),
     /// The elements of a list.
-    List(Vec<Node>),
-    /// Nothing: the value is a string, a number or a word.
+    List(Vec<JsonNode>),
+    /// A scalar: a string, number, boolean or null.
     Leaf,
 }
 
 /// A field of an object.
 #[derive(Debug)]
 pub(crate) struct Member {
-    /// The place of the name, quotes included.
+    /// The byte range of the name, including its quotes.
     pub(crate) key: Range<usize>,
-    /// The name of the field.
     pub(crate) name: String,
-    /// The value of the field.
-    pub(crate) value: Node,
+    pub(crate) value: JsonNode,
 }
 
-/// What a path leads to.
+/// The result of looking up a path.
 #[derive(Debug)]
-pub(crate) struct Spot<'a> {
-    /// The value.
-    pub(crate) node: &'a Node,
-    /// The place of the whole element, or of the whole field with its name; `None` for the root.
-    pub(crate) whole: Option<Range<usize>>,
+pub(crate) struct Located<'a> {
+    pub(crate) node: &'a JsonNode,
+    /// The byte range of the element, or of the field including its key. `None` for the root.
+    pub(crate) full_range: Option<Range<usize>>,
 }
 
-impl Node {
-    /// Reads the tree of a JSON text.
+impl JsonNode {
+    /// Parses a JSON text into a tree of byte ranges.
     ///
     /// # Errors
     ///
-    /// The place of the first value that is nested deeper than [`DEEPEST`].
-    pub(crate) fn read(text: &str) -> Result<Self, usize> {
-        Reader { text, at: 0 }.value(0)
+    /// The offset of the first value that is nested deeper than [`MAX_DEPTH`].
+    pub(crate) fn parse(text: &str) -> Result<Self, usize> {
+        SpanParser { text, offset: 0 }.parse_value(0)
     }
 
-    /// The value that the steps lead to, or the nearest value above it that exists.
-    pub(crate) fn spot(&self, steps: &[Step<'_>]) -> Spot<'_> {
-        let mut spot = Spot { node: self, whole: None };
+    /// Returns the value at a path, or its nearest existing ancestor.
+    pub(crate) fn locate(&self, steps: &[PathStep<'_>]) -> Located<'_> {
+        let mut located = Located { node: self, full_range: None };
         for step in steps {
-            match spot.node.child(*step) {
-                Some(child) => spot = child,
+            match located.node.child(*step) {
+                Some(child) => located = child,
                 None => break,
             }
         }
-        spot
+        located
     }
 
-    /// The value that one more step leads to.
-    pub(crate) fn child(&self, step: Step<'_>) -> Option<Spot<'_>> {
-        match (&self.inner, step) {
-            (Inner::Object(members), Step::Field(name)) => {
+    /// Looks up a direct child.
+    pub(crate) fn child(&self, step: PathStep<'_>) -> Option<Located<'_>> {
+        match (&self.contents, step) {
+            (Contents::Object(members), PathStep::Field(name)) => {
                 let member = members.iter().find(|member| member.name == name)?;
-                Some(Spot { node: &member.value, whole: Some(member.key.start..member.value.range.end) })
+                Some(Located {
+                    node: &member.value,
+                    full_range: Some(member.key.start..member.value.range.end),
+                })
             }
-            (Inner::List(nodes), Step::Item(index)) => {
-                let node = nodes.get(index)?;
-                Some(Spot { node, whole: Some(node.range.clone()) })
+            (Contents::List(elements), PathStep::Item(index)) => {
+                let node = elements.get(index)?;
+                Some(Located { node, full_range: Some(node.range.clone()) })
             }
-            (Inner::Object(_) | Inner::List(_) | Inner::Leaf, Step::Field(_) | Step::Item(_)) => None,
+            (
+                Contents::Object(_) | Contents::List(_) | Contents::Leaf,
+                PathStep::Field(_) | PathStep::Item(_),
+            ) => None,
         }
     }
 
     /// The fields of the value, if it is an object.
     pub(crate) fn members(&self) -> &[Member] {
-        match &self.inner {
-            Inner::Object(members) => members,
-            Inner::List(_) | Inner::Leaf => &[],
+        match &self.contents {
+            Contents::Object(members) => members,
+            Contents::List(_) | Contents::Leaf => &[],
         }
     }
 
     /// All fields with the same name as an earlier field of the same object.
-    pub(crate) fn twins(&self) -> Vec<&Member> {
-        match &self.inner {
-            Inner::Leaf => Vec::new(),
-            Inner::List(nodes) => nodes.iter().flat_map(Self::twins).collect(),
-            Inner::Object(members) => {
+    pub(crate) fn duplicate_fields(&self) -> Vec<&Member> {
+        match &self.contents {
+            Contents::Leaf => Vec::new(),
+            Contents::List(elements) => elements.iter().flat_map(Self::duplicate_fields).collect(),
+            Contents::Object(members) => {
                 let mut names = std::collections::BTreeSet::new();
-                let mut twins: Vec<&Member> =
+                let mut duplicates: Vec<&Member> =
                     members.iter().filter(|member| !names.insert(member.name.as_str())).collect();
-                twins.extend(members.iter().flat_map(|member| member.value.twins()));
-                twins
+                duplicates.extend(members.iter().flat_map(|member| member.value.duplicate_fields()));
+                duplicates
             }
         }
     }
 
-    /// All fields inside the value, however deep, each with the place where its object begins.
-    pub(crate) fn fields(&self) -> Vec<(usize, &Member)> {
-        let own = self.members().iter().map(|member| (self.range.start, member));
-        let deeper: Vec<&Self> = match &self.inner {
-            Inner::Object(members) => members.iter().map(|member| &member.value).collect(),
-            Inner::List(nodes) => nodes.iter().collect(),
-            Inner::Leaf => Vec::new(),
+    /// All fields at any depth, each with the offset of its enclosing object.
+    pub(crate) fn all_fields(&self) -> Vec<(usize, &Member)> {
+        let direct = self.members().iter().map(|member| (self.range.start, member));
+        let children: Vec<&Self> = match &self.contents {
+            Contents::Object(members) => members.iter().map(|member| &member.value).collect(),
+            Contents::List(elements) => elements.iter().collect(),
+            Contents::Leaf => Vec::new(),
         };
-        own.chain(deeper.into_iter().flat_map(Self::fields)).collect()
+        direct.chain(children.into_iter().flat_map(Self::all_fields)).collect()
     }
 }
 
-struct Reader<'a> {
+struct SpanParser<'a> {
     text: &'a str,
-    at: usize,
+    offset: usize,
 }
 
-impl Reader<'_> {
-    fn value(&mut self, depth: usize) -> Result<Node, usize> {
+impl SpanParser<'_> {
+    fn parse_value(&mut self, depth: usize) -> Result<JsonNode, usize> {
         let next = self.peek();
-        let start = self.at;
-        let inner = match next {
-            Some(b'{' | b'[') if depth == DEEPEST => return Err(start),
-            Some(b'{') => Inner::Object(self.members(depth)?),
-            Some(b'[') => Inner::List(self.nodes(depth)?),
+        let start = self.offset;
+        let contents = match next {
+            Some(b'{' | b'[') if depth == MAX_DEPTH => return Err(start),
+            Some(b'{') => Contents::Object(self.parse_members(depth)?),
+            Some(b'[') => Contents::List(self.parse_elements(depth)?),
             Some(b'"') => {
-                self.string();
-                Inner::Leaf
+                self.scan_string();
+                Contents::Leaf
             }
             Some(_) | None => {
-                self.word();
-                Inner::Leaf
+                self.skip_scalar();
+                Contents::Leaf
             }
         };
-        Ok(Node { range: start..self.at, inner })
+        Ok(JsonNode { range: start..self.offset, contents })
     }
 
-    fn members(&mut self, depth: usize) -> Result<Vec<Member>, usize> {
+    fn parse_members(&mut self, depth: usize) -> Result<Vec<Member>, usize> {
         let mut members = Vec::new();
-        self.at += 1;
+        self.offset += 1;
         while self.peek() == Some(b'"') {
-            let key = self.string();
+            let key = self.scan_string();
             self.skip(b':');
             let raw = &self.text[key.clone()];
             let name = serde_json::from_str(raw).unwrap_or_else(|_| raw.to_owned());
-            members.push(Member { key, name, value: self.value(depth + 1)? });
+            members.push(Member { key, name, value: self.parse_value(depth + 1)? });
             self.skip(b',');
         }
         self.skip(b'}');
         Ok(members)
     }
 
-    fn nodes(&mut self, depth: usize) -> Result<Vec<Node>, usize> {
-        let mut nodes = Vec::new();
-        self.at += 1;
+    fn parse_elements(&mut self, depth: usize) -> Result<Vec<JsonNode>, usize> {
+        let mut elements = Vec::new();
+        self.offset += 1;
         while self.peek().is_some_and(|next| next != b']') {
-            let before = self.at;
-            nodes.push(self.value(depth + 1)?);
+            let before = self.offset;
+            elements.push(self.parse_value(depth + 1)?);
             self.skip(b',');
-            if self.at == before {
+            if self.offset == before {
                 break;
             }
         }
         self.skip(b']');
-        Ok(nodes)
+        Ok(elements)
     }
 
     /// The next byte that is not white space.
     fn peek(&mut self) -> Option<u8> {
-        let rest = &self.text.as_bytes()[self.at..];
-        self.at += rest.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
-        self.text.as_bytes().get(self.at).copied()
+        let rest = &self.text.as_bytes()[self.offset..];
+        self.offset += rest.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+        self.text.as_bytes().get(self.offset).copied()
     }
 
     fn skip(&mut self, byte: u8) {
         if self.peek() == Some(byte) {
-            self.at += 1;
+            self.offset += 1;
         }
     }
 
-    /// A string, from quote to quote.
-    fn string(&mut self) -> Range<usize> {
-        let start = self.at;
+    /// Consumes a string and returns its range, including the quotes.
+    fn scan_string(&mut self) -> Range<usize> {
+        let start = self.offset;
         let mut escaped = false;
         for byte in &self.text.as_bytes()[start + 1..] {
-            self.at += 1;
+            self.offset += 1;
             match byte {
                 _ if escaped => escaped = false,
                 b'\\' => escaped = true,
@@ -202,15 +203,15 @@ impl Reader<'_> {
                 _ => {}
             }
         }
-        self.at += 1;
-        start..self.at
+        self.offset += 1;
+        start..self.offset
     }
 
-    /// A number, `true`, `false` or `null`.
-    fn word(&mut self) {
-        let rest = &self.text.as_bytes()[self.at..];
-        let ends = |byte: &u8| byte.is_ascii_whitespace() || b",]}:".contains(byte);
-        self.at += rest.iter().position(ends).unwrap_or(rest.len());
+    /// Consumes a number, `true`, `false` or `null`.
+    fn skip_scalar(&mut self) {
+        let rest = &self.text.as_bytes()[self.offset..];
+        let is_delimiter = |byte: &u8| byte.is_ascii_whitespace() || b",]}:".contains(byte);
+        self.offset += rest.iter().position(is_delimiter).unwrap_or(rest.len());
     }
 }
 
@@ -223,45 +224,45 @@ mod tests {
     const TEXT: &str = r#" {"a": [1, {"b": "x\"}"}, []], "a": true, "c\n": {} } "#;
 
     #[test]
-    fn every_value_has_its_place() {
-        let tree = Node::read(TEXT).unwrap();
-        let place = |steps: &[Step<'_>]| &TEXT[tree.spot(steps).node.range.clone()];
-        assert_eq!(place(&[]), TEXT.trim());
-        assert_eq!(place(&[Step::Field("a"), Step::Item(0)]), "1");
-        assert_eq!(place(&[Step::Field("a"), Step::Item(1), Step::Field("b")]), r#""x\"}""#);
-        assert_eq!(place(&[Step::Field("a"), Step::Item(2)]), "[]");
-        assert_eq!(place(&[Step::Field("c\n")]), "{}");
+    fn locate_returns_byte_range_of_each_value() {
+        let tree = JsonNode::parse(TEXT).unwrap();
+        let text_at = |steps: &[PathStep<'_>]| &TEXT[tree.locate(steps).node.range.clone()];
+        assert_eq!(text_at(&[]), TEXT.trim());
+        assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(0)]), "1");
+        assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(1), PathStep::Field("b")]), r#""x\"}""#);
+        assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(2)]), "[]");
+        assert_eq!(text_at(&[PathStep::Field("c\n")]), "{}");
         assert_eq!(
-            place(&[Step::Field("a"), Step::Item(9)]),
+            text_at(&[PathStep::Field("a"), PathStep::Item(9)]),
             r#"[1, {"b": "x\"}"}, []]"#,
             "the nearest above"
         );
-        let whole = tree.spot(&[Step::Field("c\n")]).whole.unwrap();
-        assert_eq!(&TEXT[whole], r#""c\n": {}"#);
+        let full_range = tree.locate(&[PathStep::Field("c\n")]).full_range.unwrap();
+        assert_eq!(&TEXT[full_range], r#""c\n": {}"#);
     }
 
     #[test]
-    fn twins_are_found() {
-        let tree = Node::read(TEXT).unwrap();
-        let twins: Vec<usize> = tree.twins().iter().map(|member| member.key.start).collect();
-        assert_eq!(twins, [TEXT.rfind("\"a\"").unwrap()]);
+    fn duplicate_fields_are_detected() {
+        let tree = JsonNode::parse(TEXT).unwrap();
+        let duplicates: Vec<usize> = tree.duplicate_fields().iter().map(|member| member.key.start).collect();
+        assert_eq!(duplicates, [TEXT.rfind("\"a\"").unwrap()]);
     }
 
     #[test]
-    fn depth_is_bounded() {
-        let deep = "[".repeat(100_000);
-        assert_eq!(Node::read(&deep).unwrap_err(), DEEPEST);
-        let just = format!("{}{}", "[".repeat(DEEPEST), "]".repeat(DEEPEST));
-        assert!(Node::read(&just).is_ok());
+    fn nesting_beyond_max_depth_is_rejected() {
+        let too_deep = "[".repeat(100_000);
+        assert_eq!(JsonNode::parse(&too_deep).unwrap_err(), MAX_DEPTH);
+        let at_limit = format!("{}{}", "[".repeat(MAX_DEPTH), "]".repeat(MAX_DEPTH));
+        assert!(JsonNode::parse(&at_limit).is_ok());
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn no_text_makes_it_panic(text in r#"[\[\]{}",:\\ a1é]{0,40}"#) {
-            if let Ok(tree) = Node::read(&text) {
-                tree.twins();
+        fn span_parser_never_panics_on_arbitrary_text(text in r#"[\[\]{}",:\\ a1é]{0,40}"#) {
+            if let Ok(tree) = JsonNode::parse(&text) {
+                tree.duplicate_fields();
             }
         }
     }

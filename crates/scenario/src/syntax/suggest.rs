@@ -1,23 +1,26 @@
-//! Finds the known word that was probably meant by an unknown one. Every error that names an unknown word uses it.
+//! "Did you mean" suggestions, used by every error that reports an unknown name.
 
-/// The longest word to guess for, in characters. This also limits the work on hostile input.
-const LONGEST: usize = 40;
+/// No suggestion is made for longer words, which bounds the work on hostile input.
+const MAX_WORD_LENGTH: usize = 40;
 
-/// The known word that is closest to `word`, if it is close enough: at most one change in three characters. Swapping
-/// two neighbouring characters counts as one change. If several words are equally close, the first one is returned.
+/// Returns the known word closest to `word`, allowing at most one edit per three characters. A
+/// transposition counts as one edit. Ties go to the first candidate.
 #[must_use]
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let length = word.chars().count();
-    if length > LONGEST {
+    if length > MAX_WORD_LENGTH {
         return None;
     }
-    let allowed = (length / 3).max(1);
-    let judged = known.into_iter().map(|other| (distance(word, other), other));
-    judged.filter(|&(far, _)| far <= allowed).min_by_key(|&(far, _)| far).map(|(_, other)| other)
+    let max_edits = (length / 3).max(1);
+    let scored = known.into_iter().map(|candidate| (edit_distance(word, candidate), candidate));
+    scored
+        .filter(|&(edits, _)| edits <= max_edits)
+        .min_by_key(|&(edits, _)| edits)
+        .map(|(_, candidate)| candidate)
 }
 
-/// How many characters must be inserted, removed, replaced or swapped with a neighbour. Upper and lower case are equal.
-pub(crate) fn distance(a: &str, b: &str) -> usize {
+/// The case-insensitive number of insertions, deletions, substitutions and transpositions.
+pub(crate) fn edit_distance(a: &str, b: &str) -> usize {
     strsim::osa_distance(&a.to_ascii_lowercase(), &b.to_ascii_lowercase())
 }
 
@@ -26,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distances_count_changes() {
+    fn edit_distance_counts_edits_and_ignores_case() {
         let table = [
             ("", "", 0),
             ("loss", "loss", 0),
@@ -38,13 +41,13 @@ mod tests {
             ("kitten", "sitting", 3),
         ];
         for (a, b, expected) in table {
-            assert_eq!(distance(a, b), expected, "{a} {b}");
-            assert_eq!(distance(b, a), expected, "{b} {a}");
+            assert_eq!(edit_distance(a, b), expected, "{a} {b}");
+            assert_eq!(edit_distance(b, a), expected, "{b} {a}");
         }
     }
 
     #[test]
-    fn only_what_is_near_is_meant() {
+    fn nearest_suggests_only_similar_words() {
         let known = ["latency", "loss", "duplicate", "reorder"];
         assert_eq!(nearest("los", known), Some("loss"));
         assert_eq!(nearest("latnecy", known), Some("latency"));

@@ -1,65 +1,67 @@
-//! Checks what a file measures and expects.
+//! Validates a file's measures and expectations.
 
-use crate::file::draw::Draw;
-use crate::file::expect::{Amount, Expect, Measured};
+use crate::file::expect::{Expectation, Limit, MeasureBound};
 use crate::file::names::MeasureName;
+use crate::file::random_value::MaybeRandom;
 use crate::measure::Unit;
 use crate::syntax::path::Path;
 use crate::validate::Checker;
 
 impl Checker<'_> {
     pub(super) fn measures(&mut self, measures: &[MeasureName], path: &Path<'_>) {
-        for (n, measure) in measures.iter().enumerate() {
-            if measures[..n].contains(measure) {
-                self.wrong(&path.item(n), format!("`{}` is listed twice", measure.0.name()));
+        for (index, measure) in measures.iter().enumerate() {
+            if measures[..index].contains(measure) {
+                self.report(&path.item(index), format!("`{}` is listed twice", measure.0.name()));
             }
         }
     }
 
-    pub(super) fn expectation(&mut self, expect: &Expect, path: &Path<'_>) {
+    pub(super) fn check_expectation(&mut self, expect: &Expectation, path: &Path<'_>) {
         match expect {
-            Expect::Violates(_) | Expect::CommittedAtLeast(_) => {}
-            Expect::LeaderWithin(time) => {
-                self.time(&path.field("leader_within"), &Draw::Plain(*time), 1..=self.end);
+            Expectation::Violates(_) | Expectation::CommittedAtLeast(_) => {}
+            Expectation::LeaderWithin(time) => {
+                self.time(&path.field("leader_within"), &MaybeRandom::Plain(*time), 1..=self.min_run_for);
             }
-            Expect::BeforeRecovery(condition) => self.condition(&path.field("before_recovery"), condition),
-            Expect::Finally(condition) => self.condition(&path.field("finally"), condition),
-            Expect::Sometimes(condition) => self.condition(&path.field("sometimes"), condition),
-            Expect::Never(condition) => self.condition(&path.field("never"), condition),
-            Expect::Measured(measured) => self.measured(measured, &path.field("measured")),
+            Expectation::BeforeRecovery(condition) => {
+                self.condition(&path.field("before_recovery"), condition)
+            }
+            Expectation::Finally(condition) => self.condition(&path.field("finally"), condition),
+            Expectation::Sometimes(condition) => self.condition(&path.field("sometimes"), condition),
+            Expectation::Never(condition) => self.condition(&path.field("never"), condition),
+            Expectation::Measured(bound) => self.bound(bound, &path.field("measured")),
         }
     }
 
-    fn measured(&mut self, measured: &Measured, path: &Path<'_>) {
-        self.object(path);
-        let Measured { what, percent, at_most, at_least } = measured;
-        if !self.scenario.measure.contains(what) && self.untouched(&Path::Root, "measure") {
-            let message = format!("`{}` is not measured: add it to `measure`", what.0.name());
-            self.wrong(&path.field("what"), message);
+    fn bound(&mut self, bound: &MeasureBound, path: &Path<'_>) {
+        self.check_object(path);
+        let MeasureBound { what: measure, percent, at_most, at_least } = bound;
+        if !self.scenario.measure.contains(measure) && self.field_is_intact(&Path::Root, "measure") {
+            let message = format!("`{}` is not measured: add it to `measure`", measure.0.name());
+            self.report(&path.field("what"), message);
         }
-        self.count(&path.field("percent"), &Draw::Plain(*percent), 0..=100);
-        let most = at_most.is_some() || self.gone(path, "at_most");
-        let least = at_least.is_some() || self.gone(path, "at_least");
-        if most && at_least.is_some() {
-            self.wrong(&path.field("at_least"), "use `at_most` or `at_least`, not both".to_owned());
-        } else if !most && !least {
-            self.wrong(path, "missing bound: expected `at_most` or `at_least`".to_owned());
+        self.check_count(&path.field("percent"), &MaybeRandom::Plain(*percent), 0..=100);
+        let has_max = at_most.is_some() || self.field_was_removed(path, "at_most");
+        let has_min = at_least.is_some() || self.field_was_removed(path, "at_least");
+        if has_max && at_least.is_some() {
+            self.report(&path.field("at_least"), "use `at_most` or `at_least`, not both".to_owned());
+        } else if !has_max && !has_min {
+            self.report(path, "missing bound: expected `at_most` or `at_least`".to_owned());
         }
-        for (name, amount) in [("at_most", at_most), ("at_least", at_least)] {
-            if let Some(amount) = amount {
-                self.amount(&path.field(name), *what, *amount, path);
+        for (name, limit) in [("at_most", at_most), ("at_least", at_least)] {
+            if let Some(limit) = limit {
+                self.limit(&path.field(name), *measure, *limit, path);
             }
         }
     }
 
-    fn amount(&mut self, path: &Path<'_>, what: MeasureName, amount: Amount, measured: &Path<'_>) {
-        if amount.suits(what.0) || !self.whole(&measured.field("what")) {
+    fn limit(&mut self, path: &Path<'_>, measure: MeasureName, limit: Limit, bound_path: &Path<'_>) {
+        if limit.matches_unit(measure.0) || !self.is_intact(&bound_path.field("what")) {
             return;
         }
-        let name = what.0.name();
-        self.wrong(
+        let name = measure.0.name();
+        self.report(
             path,
-            match what.0.unit() {
+            match measure.0.unit() {
                 Unit::Nanoseconds => {
                     format!("`{name}` is a duration: expected a value such as \"150ms\"")
                 }

@@ -1,98 +1,103 @@
-//! Warns about the targets of acts: no node at all, more nodes than count, or more than Raft survives.
+//! Warns about action targets that select no nodes, too many nodes, or more than Raft tolerates.
 
-use crate::file::File;
-use crate::file::action::Act;
+use crate::file::ScenarioFile;
+use crate::file::action::Action;
 use crate::file::message::MessageKind;
 use crate::model::plan::Target;
 use crate::syntax::path::Path;
 use crate::validate::Checker;
 
 impl Checker<'_> {
-    /// Warns about the target of each act, and about a `beyond_raft` that no act needs.
-    pub(super) fn aims(&mut self, file: &File, root: &Path<'_>) {
-        let timeline = root.field("timeline");
-        for (n, entry) in file.timeline.iter().enumerate() {
-            let entry_path = timeline.item(n);
-            entry.act.iter().for_each(|act| self.aim(act, &entry_path.field("do")));
+    /// Warns about each action's target, and about a `beyond_raft` that no action needs.
+    pub(super) fn warn_targets(&mut self, file: &ScenarioFile, root: &Path<'_>) {
+        let timeline_path = root.field("timeline");
+        for (index, entry) in file.timeline.iter().enumerate() {
+            let entry_path = timeline_path.item(index);
+            entry.act.iter().for_each(|action| self.warn_target(action, &entry_path.field("do")));
         }
-        let streams = root.field("chaos");
-        for (n, chaos) in file.chaos.iter().enumerate() {
-            let stream = streams.item(n);
-            let picks = stream.field("pick");
-            for (n, pick) in chaos.pick.iter().enumerate() {
-                self.aim(&pick.act, &picks.item(n).field("do"));
+        let chaos_path = root.field("chaos");
+        for (index, chaos) in file.chaos.iter().enumerate() {
+            let stream_path = chaos_path.item(index);
+            let choices_path = stream_path.field("pick");
+            for (index, choice) in chaos.pick.iter().enumerate() {
+                self.warn_target(&choice.act, &choices_path.item(index).field("do"));
             }
         }
-        let beyond = |act: &Act| matches!(act, Act::Wipe(_)) || self.damages_a_majority(act);
-        if file.beyond_raft && !file.acts().any(beyond) {
+        let exceeds_fault_model =
+            |action: &Action| matches!(action, Action::Wipe(_)) || self.damages_a_majority(action);
+        if file.beyond_raft && !file.actions().any(exceeds_fault_model) {
             let message = "`beyond_raft` is not needed: there is no `wipe`, and no `damage` to a majority";
-            self.wrong(&root.field("beyond_raft"), message.to_owned());
+            self.report(&root.field("beyond_raft"), message.to_owned());
         }
     }
 
     /// Systems name their own messages, so an unknown name is not an error.
-    fn misspelt_kind(&mut self, act: &Act, path: &Path<'_>) {
-        let kind =
-            if let Act::Drop(pick) | Act::Hold(pick) | Act::Deliver(pick) | Act::DeliverCopy(pick) = act {
-                pick.kind
-            } else if let Act::Delay(timed) | Act::Duplicate(timed) = act {
-                timed.kind
-            } else if let Act::Straggle(straggle) = act {
-                straggle.filter().kind
-            } else {
-                None
-            };
+    fn warn_misspelled_kind(&mut self, action: &Action, path: &Path<'_>) {
+        let kind = if let Action::Drop(filter)
+        | Action::Hold(filter)
+        | Action::Deliver(filter)
+        | Action::DeliverCopy(filter) = action
+        {
+            filter.kind
+        } else if let Action::Delay(filter) | Action::Duplicate(filter) = action {
+            filter.kind
+        } else if let Action::Straggle(straggle) = action {
+            straggle.filter().kind
+        } else {
+            None
+        };
         // The names in a capsule were recorded from the system.
-        if let Some((name, meant)) = kind.and_then(MessageKind::likely_typo)
+        if let Some((name, suggestion)) = kind.and_then(MessageKind::likely_typo)
             && self.scenario.found.is_none()
         {
-            let message =
-                format!("`{name}` matches only messages with exactly that name; did you mean `{meant}`?");
-            self.wrong(&path.field(act.name()).field("kind"), message);
+            let message = format!(
+                "`{name}` matches only messages with exactly that name; did you mean `{suggestion}`?"
+            );
+            self.report(&path.field(action.name()).field("kind"), message);
         }
     }
 
-    fn aim(&mut self, act: &Act, path: &Path<'_>) {
-        self.misspelt_kind(act, path);
-        let Some(target) = act.target() else { return };
-        let path = path.field(act.name());
-        if let Act::Transfer(transfer) = act
+    fn warn_target(&mut self, action: &Action, path: &Path<'_>) {
+        self.warn_misspelled_kind(action, path);
+        let Some(target) = action.target() else { return };
+        let path = path.field(action.name());
+        if let Action::Transfer(transfer) = action
             && matches!(target, Target::Nodes(node) if node.count_ones() == 1)
-            && transfer.heir() == target
+            && transfer.transfer_target() == target
         {
             let message = "transferring leadership from a node to itself has no effect";
-            self.wrong(&path.field("to"), message.to_owned());
+            self.report(&path.field("to"), message.to_owned());
         }
         let path = path.field("node");
-        if target == Target::Minority && self.most_nodes() <= 2 {
-            self.wrong(&path, "`minority` selects no nodes in a cluster of one or two".to_owned());
-        } else if matches!(act, Act::Bridge(_)) && self.at_least(target) > 1 {
-            self.wrong(&path, "`bridge` takes one node; only the first is used".to_owned());
-        } else if !self.scenario.beyond_raft && self.damages_a_majority(act) {
+        if target == Target::Minority && self.max_nodes() <= 2 {
+            self.report(&path, "`minority` selects no nodes in a cluster of one or two".to_owned());
+        } else if matches!(action, Action::Bridge(_)) && self.min_target_size(target) > 1 {
+            self.report(&path, "`bridge` takes one node; only the first is used".to_owned());
+        } else if !self.scenario.beyond_raft && self.damages_a_majority(action) {
             let message = "corrupting a majority of the disks is outside Raft's fault model; set \
                            `\"beyond_raft\": true` if this is intended";
-            self.wrong(&path, message.to_owned());
+            self.report(&path, message.to_owned());
         }
     }
 
-    fn damages_a_majority(&self, act: &Act) -> bool {
-        let Act::Damage(at) = act else { return false };
-        let target = at.node.0;
-        let by_name = matches!(target, Target::All | Target::Majority);
-        by_name || 2 * self.at_least(target) > self.most_nodes()
+    fn damages_a_majority(&self, action: &Action) -> bool {
+        let Action::Damage(args) = action else { return false };
+        let target = args.node.0;
+        let always_majority = matches!(target, Target::All | Target::Majority);
+        always_majority || 2 * self.min_target_size(target) > self.max_nodes()
     }
 
-    fn most_nodes(&self) -> u64 {
+    fn max_nodes(&self) -> u64 {
         self.scenario.nodes.range().map_or(u64::MAX, |(_, high)| high)
     }
 
-    /// How many nodes a target has at least.
-    fn at_least(&self, target: Target) -> u64 {
+    /// The minimum number of nodes that a target selects.
+    fn min_target_size(&self, target: Target) -> u64 {
         match target {
             Target::Nodes(nodes) => u64::from(nodes.count_ones()),
-            Target::All => self.nodes,
-            Target::Majority => self.nodes / 2 + 1,
-            Target::Minority => self.nodes.saturating_sub(1) / 2,
+            Target::All => self.min_nodes,
+            Target::Majority => self.min_nodes / 2 + 1,
+            Target::Minority => self.min_nodes.saturating_sub(1) / 2,
             Target::Leader
             | Target::Follower
             | Target::Candidate

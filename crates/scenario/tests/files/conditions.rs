@@ -1,4 +1,4 @@
-//! The conditions that a `Predicate` cannot represent: their meaning, their errors, and their way through a plan.
+//! Conditions that a `Predicate` cannot represent: evaluation, errors and serialization.
 
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -37,7 +37,7 @@ impl ClusterView for Cluster {
 }
 
 #[test]
-fn conditions_are_evaluated_and_printed_as_written() {
+fn conditions_evaluate_and_display_as_their_source_text() {
     for (text, holds) in [
         ("n4.role == learner and n4.role == follower", true),
         ("n3.role == voter and n5.role == outsider and joint", true),
@@ -57,36 +57,37 @@ fn conditions_are_evaluated_and_printed_as_written() {
     }
 }
 
-fn file(rest: &str) -> String {
-    format!(r#"{{ version: 1, name: "a", about: "A.", nodes: 3, run_for: "2s", {rest} }}"#)
+fn scenario_text(fields: &str) -> String {
+    format!(r#"{{ version: 1, name: "a", about: "A.", nodes: 3, run_for: "2s", {fields} }}"#)
 }
 
 #[test]
-fn errors_name_their_cause() {
+fn invalid_condition_or_id_reports_its_cause() {
     let request = r#"{ id: "read", at: "1s", do: { request: { node: "n1" } } }"#;
-    let expect = |text: &str| format!(r#"timeline: [{request}], expect: [{{ never: "{text}" }}]"#);
-    for (rest, cause) in [
-        (expect("answered(raed)"), "no timeline entry has the ID `raed`"),
-        (expect("completed(1)"), "the `id` of a timeline entry"),
-        (expect("completed(read) within 5"), "unit"),
-        (expect("n1.role == lerner"), "did you mean `learner`?"),
-        (expect("n1.commit > n7.commit"), "n7"),
-        (expect("n1.commit > n2.role"), "not a number"),
-        (expect("n1.commit + n2.commit > 1"), "whole number"),
+    let with_expectation = |text: &str| format!(r#"timeline: [{request}], expect: [{{ never: "{text}" }}]"#);
+    for (fields, cause) in [
+        (with_expectation("answered(raed)"), "no timeline entry has the ID `raed`"),
+        (with_expectation("completed(1)"), "the `id` of a timeline entry"),
+        (with_expectation("completed(read) within 5"), "unit"),
+        (with_expectation("n1.role == lerner"), "did you mean `learner`?"),
+        (with_expectation("n1.commit > n7.commit"), "n7"),
+        (with_expectation("n1.commit > n2.role"), "not a number"),
+        (with_expectation("n1.commit + n2.commit > 1"), "whole number"),
         (format!("timeline: [{request}, {request}]"), "an earlier entry"),
         (format!("timeline: [{}]", request.replace("read", "a-b")), "letters, digits"),
         (format!("timeline: [{}]", request.replace("request", "crash")), "remove `id`"),
     ] {
-        let errors = Scenario::parse("a.json", &file(&rest)).unwrap_err();
-        assert!(errors.len() == 1 && format!("{errors:?}").contains(cause), "{rest}: {errors:?}");
+        let errors = Scenario::parse("a.json", &scenario_text(&fields)).unwrap_err();
+        assert!(errors.len() == 1 && format!("{errors:?}").contains(cause), "{fields}: {errors:?}");
     }
-    let fixed = Scenario::parse("a.json", &file(&expect("count(voters) < 3"))).unwrap();
-    assert!(format!("{:?}", fixed.warnings()).contains("always voters"));
+    let fixed_membership =
+        Scenario::parse("a.json", &scenario_text(&with_expectation("count(voters) < 3"))).unwrap();
+    assert!(format!("{:?}", fixed_membership.warnings()).contains("always voters"));
 }
 
 #[test]
-fn a_written_plan_keeps_its_annotations() {
-    let text = file(
+fn serialized_plan_keeps_ids_and_conditions() {
+    let text = scenario_text(
         r#"beyond_raft: true,
         timeline: [{ id: "out", at: "1s", do: { remove: { node: "n3" } } },
                    { when: "completed(out) or truncated", after: "1ms", do: { wipe: { node: "n3" } } },
@@ -97,7 +98,7 @@ fn a_written_plan_keeps_its_annotations() {
     let mut plan = Scenario::parse("a.json", &text).unwrap().plan(1);
     assert_eq!((plan.actions().count(), plan.expected_conditions().count()), (3, 2));
     assert!(plan.waits_for_marker());
-    assert_eq!(Scenario::parse("b.json", &Scenario::written(&plan, None, "B.")).unwrap().plan(1), plan);
+    assert_eq!(Scenario::parse("b.json", &Scenario::format_plan(&plan, None, "B.")).unwrap().plan(1), plan);
     plan.timeline.remove(0);
-    Scenario::parse("c.json", &Scenario::written(&plan, None, "C.")).expect("no unknown ID is written");
+    Scenario::parse("c.json", &Scenario::format_plan(&plan, None, "C.")).expect("no unknown ID is written");
 }

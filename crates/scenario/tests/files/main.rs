@@ -1,18 +1,18 @@
-//! Scenario files: what they mean, what is refused and how, and what is written back.
+//! Tests for parsing, validating and serializing scenario files.
 
-mod acts;
+mod actions;
 mod conditions;
 mod distribution;
-mod hostile;
+mod error_recovery;
+mod invalid;
+mod invalid_entries;
 mod json5;
+mod malformed;
+mod overrides;
 mod plan;
 mod predicate;
+mod resolve_check;
 mod resolved;
-mod resolving;
+mod round_trip;
 mod schema;
-mod set;
-mod together;
 mod warn;
-mod written;
-mod wrong;
-mod wrong_acts;

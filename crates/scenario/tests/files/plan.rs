@@ -1,13 +1,13 @@
-//! From file and seed to plan: defaults, draws, and the committed scenarios.
+//! Building a plan from a file and a seed: defaults, sampling, and the committed scenarios.
 
-use crate::resolving::resolves;
+use crate::resolve_check::check_resolved_text;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use whitewater_scenario::chance::Chance;
 use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::Chance;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::Measure;
-use whitewater_scenario::plan::{Bound, ClientPlan, ClockPlan, Expect, Pace, Plan, Stored};
+use whitewater_scenario::plan::{Bound, ClientPlan, ClockPlan, Expect, InitialState, Pace, Plan};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
 const MS: u64 = 1_000_000;
@@ -15,7 +15,7 @@ const MS: u64 = 1_000_000;
 fn scenario(fields: &str) -> Scenario {
     let text =
         format!("{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"run_for\": \"5s\", {fields}}}");
-    Scenario::parse("a.json", &text).unwrap_or_else(|found| panic!("{}", found[0]))
+    Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
 fn plan(fields: &str) -> Plan {
@@ -27,7 +27,7 @@ fn per_billion(parts: u64) -> Chance {
 }
 
 #[test]
-fn what_is_not_said_has_a_default() {
+fn omitted_fields_get_default_values() {
     let plan = plan(r#""nodes": 3"#);
     assert_eq!(
         (plan.name.as_str(), plan.seed, plan.nodes, plan.run_for, plan.free),
@@ -52,31 +52,31 @@ fn what_is_not_said_has_a_default() {
 }
 
 #[test]
-fn the_time_to_settle_may_be_drawn() {
+fn settle_within_is_sampled_per_seed() {
     let scenario = scenario(r#""nodes": 3, "settle_within": { "between": ["1s", "2s"] }"#);
-    let drawn: Vec<u64> = (0..20).filter_map(|seed| scenario.plan(seed).settle_within).collect();
+    let samples: Vec<u64> = (0..20).filter_map(|seed| scenario.plan(seed).settle_within).collect();
     assert!(
-        drawn.len() == 20 && drawn.iter().all(|time| (1_000 * MS..=2_000 * MS).contains(time)),
-        "{drawn:?}"
+        samples.len() == 20 && samples.iter().all(|time| (1_000 * MS..=2_000 * MS).contains(time)),
+        "{samples:?}"
     );
-    assert!(drawn.iter().any(|time| *time != drawn[0]), "{drawn:?}");
-    resolves(&scenario, 3).unwrap_or_else(|wrong| panic!("{wrong}"));
+    assert!(samples.iter().any(|time| *time != samples[0]), "{samples:?}");
+    check_resolved_text(&scenario, 3).unwrap_or_else(|error| panic!("{error}"));
 }
 
 #[test]
-fn options_of_a_single_node_have_the_node_before_their_name() {
-    let file =
+fn per_node_options_are_prefixed_with_node_name() {
+    let fields =
         r#""nodes": 3, "system": {"x": {"a": 8, "n3": {"a": {"between": [1, 9]}, "bug": "k"}, "n1": {}}}"#;
-    let plan = plan(file);
-    let drawn = &plan.drawn[0];
-    assert_eq!(drawn.0, "system.x.n3.a");
-    assert_eq!(plan.system.options["n3.a"].to_string(), drawn.1);
+    let plan = plan(fields);
+    let sample = &plan.drawn[0];
+    assert_eq!(sample.0, "system.x.n3.a");
+    assert_eq!(plan.system.options["n3.a"].to_string(), sample.1);
     assert_eq!((plan.system.options.len(), plan.system.options["a"]), (2, 8));
     assert_eq!(plan.system.bug.as_deref(), Some("n3.k"));
 }
 
 #[test]
-fn systems_are_named_with_or_without_options() {
+fn system_parses_with_or_without_options() {
     assert_eq!(plan(r#""nodes": 3, "system": "noraft""#).system.name, "noraft");
     let system =
         plan(r#""nodes": 3, "system": {"whitewater": {"entries_per_append": 8, "bug": "forgets-vote"}}"#)
@@ -86,30 +86,30 @@ fn systems_are_named_with_or_without_options() {
 }
 
 #[test]
-fn a_link_says_what_differs_and_the_rest_is_as_everywhere() {
+fn link_overrides_inherit_network_defaults() {
     let plan = plan(
         r#""nodes": 3, "network": {"latency": "2ms", "loss": 0.5, "links": [
             {"from": "n1", "to": ["n2", "n3"], "latency": {"exponential": {"mean": "9ms"}}},
             {"to": "n1", "loss": 1, "reorder": 0.25}]}"#,
     );
-    let [(from, to, first), (all, n1, second)] = &plan.network.links[..] else { panic!("two links") };
-    assert_eq!((*from, *to, *all, *n1), (0b001, 0b110, 0b111, 0b001));
+    let [(from, to, first), (all_nodes, n1, second)] = &plan.network.links[..] else { panic!("two links") };
+    assert_eq!((*from, *to, *all_nodes, *n1), (0b001, 0b110, 0b111, 0b001));
     assert_eq!((&first.latency, first.loss), (&Distribution::exponential(9 * MS), per_billion(500_000_000)));
     assert_eq!((&second.latency, second.loss), (&Distribution::constant(2 * MS), Chance::ALWAYS));
     assert_eq!(second.reorder, per_billion(250_000_000));
 }
 
 #[test]
-fn clocks_drift_and_start_apart_and_directions_differ() {
+fn clock_drift_offset_and_asymmetry_reach_the_plan() {
     let plan = plan(r#""nodes": 3, "clock": {"drift": 0.25, "offset": "3s"}, "network": {"asymmetry": 0.9}"#);
     assert_eq!(plan.clock, ClockPlan { drift_ppm: 250_000, offset_max: 3_000 * MS });
     assert_eq!(plan.network.asymmetry, per_billion(900_000_000));
-    let open = scenario(
+    let randomized = scenario(
         r#""nodes": 3, "clock": {"drift": {"between": [0, 0.9]}, "offset": {"one_of": ["1s", "2s"]}},
            "network": {"asymmetry": {"between": [0.1, 0.9]}}"#,
     );
     for seed in 0..50 {
-        let plan = open.plan(seed);
+        let plan = randomized.plan(seed);
         let paths: Vec<&str> = plan.drawn.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(paths, ["network.asymmetry", "clock.drift", "clock.offset"]);
         assert!(plan.clock.drift_ppm <= 900_000 && plan.network.asymmetry <= per_billion(900_000_000));
@@ -118,7 +118,7 @@ fn clocks_drift_and_start_apart_and_directions_differ() {
 }
 
 #[test]
-fn clients_ask_at_their_own_pace_or_at_that_of_the_answers() {
+fn open_and_closed_loop_clients_parse_with_defaults() {
     let plan = plan(
         r#""nodes": 3, "clients": [{"count": 2, "every": "25ms"},
             {"count": 3, "every": {"exponential": {"mean": "9ms"}}, "keys": 65536, "reads": 0, "skew": 1},
@@ -140,31 +140,32 @@ fn clients_ask_at_their_own_pace_or_at_that_of_the_answers() {
 }
 
 #[test]
-fn old_forms_of_a_pace_draw_at_their_old_place() {
-    let open = scenario(r#""nodes": 3, "clients": [{"count": 1, "every": {"between": ["1ms", "9ms"]}}]"#);
+fn random_client_interval_is_sampled_at_its_field_path() {
+    let randomized =
+        scenario(r#""nodes": 3, "clients": [{"count": 1, "every": {"between": ["1ms", "9ms"]}}]"#);
     for seed in 0..20 {
-        let plan = open.plan(seed);
+        let plan = randomized.plan(seed);
         assert_eq!(plan.drawn[0].0, "clients[0].every");
-        let Pace::Every(Distribution::Constant(every)) = plan.clients[0].pace else { panic!("{plan:?}") };
-        assert!((MS..=9 * MS).contains(&every));
+        let Pace::Every(Distribution::Constant(interval)) = plan.clients[0].pace else { panic!("{plan:?}") };
+        assert!((MS..=9 * MS).contains(&interval));
     }
 }
 
 #[test]
-fn disks_may_hold_something_when_the_run_begins() {
+fn start_sets_initial_term_and_log() {
     let plan = plan(
         r#""nodes": 3, "start": [{"node": "n1", "term": 6, "log": [1, 1, 4, 4, 5]},
             {"node": ["n2", "n3"], "term": 5}]"#,
     );
     let expected = [
-        Stored { nodes: 0b001, term: 6, log: vec![1, 1, 4, 4, 5] },
-        Stored { nodes: 0b110, term: 5, log: Vec::new() },
+        InitialState { nodes: 0b001, term: 6, log: vec![1, 1, 4, 4, 5] },
+        InitialState { nodes: 0b110, term: 5, log: Vec::new() },
     ];
     assert_eq!(plan.stored, expected);
 }
 
 #[test]
-fn the_logs_of_figure_seven_can_be_held() {
+fn raft_figure_7_logs_are_a_valid_initial_state() {
     let plan = plan(
         r#""nodes": 7, "start": [{"node": "n1", "term": 7, "log": [1, 1, 1, 4, 4, 5, 5, 6, 6, 6]},
             {"node": "n2", "term": 7, "log": [1, 1, 1, 4, 4, 5, 5, 6, 6]},
@@ -178,7 +179,7 @@ fn the_logs_of_figure_seven_can_be_held() {
 }
 
 #[test]
-fn every_expectation_can_be_spelled() {
+fn each_expectation_kind_parses_into_the_plan() {
     let plan = plan(
         r#""nodes": 3, "expect": [{"violates": "state_machine_safety"}, {"leader_within": "1s"},
             {"committed_at_least": 7}, {"finally": "logs equal"}, {"sometimes": "truncated"},
@@ -186,7 +187,7 @@ fn every_expectation_can_be_spelled() {
             {"measured": {"what": "throughput", "at_least": 100}}],
             "measure": ["throughput", "election_time"]"#,
     );
-    let shown: Vec<String> = plan
+    let descriptions: Vec<String> = plan
         .expect
         .iter()
         .map(|expect| match expect {
@@ -196,11 +197,11 @@ fn every_expectation_can_be_spelled() {
             Expect::Finally(predicate) => format!("finally {predicate}"),
             Expect::Sometimes(predicate) => format!("sometimes {predicate}"),
             Expect::Never(predicate) => format!("never {predicate}"),
-            Expect::Measured { measure, percent, bound: Bound::AtMost(most) } => {
-                format!("{measure} p{percent} at most {most}")
+            Expect::Measured { measure, percent, bound: Bound::AtMost(max) } => {
+                format!("{measure} p{percent} at most {max}")
             }
-            Expect::Measured { measure, percent, bound: Bound::AtLeast(least) } => {
-                format!("{measure} p{percent} at least {least}")
+            Expect::Measured { measure, percent, bound: Bound::AtLeast(min) } => {
+                format!("{measure} p{percent} at least {min}")
             }
         })
         .collect();
@@ -214,7 +215,7 @@ fn every_expectation_can_be_spelled() {
         "election time p99 at most 1000000000",
         "throughput p50 at least 100",
     ];
-    assert_eq!(shown, expected);
+    assert_eq!(descriptions, expected);
     assert_eq!(plan.measures, [Measure::Throughput, Measure::ElectionTime]);
 }
 
@@ -226,104 +227,118 @@ const SWARM: &str = r#""nodes": 3, "chaos": [
     {"every": "2s", "swarm": true, "pick": [{"do": {"crash": {"node": "n3"}}}]},
     {"every": "3s", "pick": [{"do": {"crash": {"node": "n3"}}}]}]"#;
 
-/// The kinds of fault that the first stream has, and whether each is off with this seed.
-fn off(scenario: &Scenario, seed: u64) -> BTreeMap<Family, bool> {
+/// Maps each fault kind in the first chaos stream to whether this seed disables it.
+fn disabled_kinds(scenario: &Scenario, seed: u64) -> BTreeMap<Family, bool> {
     let plan = scenario.plan(seed);
-    let picks = plan.chaos[0].pick.iter();
-    picks.filter_map(|pick| Some((pick.act.family()?, pick.weight == 0))).collect()
+    let choices = plan.chaos[0].pick.iter();
+    choices.filter_map(|choice| Some((choice.act.fault_kind()?, choice.weight == 0))).collect()
 }
 
 #[test]
-fn swarm_mode_switches_each_kind_off_in_half_of_the_seeds_and_on_its_own() {
+fn swarm_disables_each_kind_independently_in_half_of_seeds() {
     let swarm = scenario(SWARM);
     let seeds = 1_000;
-    let runs: Vec<BTreeMap<Family, bool>> = (0..seeds).map(|seed| off(&swarm, seed)).collect();
+    let runs: Vec<BTreeMap<Family, bool>> = (0..seeds).map(|seed| disabled_kinds(&swarm, seed)).collect();
     assert_eq!(runs[0].len(), 5);
-    let both = |a, b| runs.iter().filter(|run| run[a] && run[b]).count();
+    let both_disabled = |a, b| runs.iter().filter(|run| run[a] && run[b]).count();
     for a in runs[0].keys() {
-        assert!((430..570).contains(&both(a, a)), "{a:?} is off in {}", both(a, a));
+        assert!((430..570).contains(&both_disabled(a, a)), "{a:?} is off in {}", both_disabled(a, a));
         for b in runs[0].keys().filter(|b| *b > a) {
-            assert!((190..310).contains(&both(a, b)), "{a:?} and {b:?} are off in {}", both(a, b));
+            assert!(
+                (190..310).contains(&both_disabled(a, b)),
+                "{a:?} and {b:?} are off in {}",
+                both_disabled(a, b)
+            );
         }
     }
 }
 
 #[test]
-fn a_kind_is_off_as_a_whole_and_hangs_on_no_other() {
-    let without = SWARM.replace(r#"{"do": {"pause": {"node": "n1"}}, "weight": 3}, {"do": "ring"},"#, "");
-    let (swarm, fewer) = (scenario(SWARM), scenario(&without));
+fn swarm_choice_is_shared_by_streams_and_ignores_other_kinds() {
+    let reduced_text =
+        SWARM.replace(r#"{"do": {"pause": {"node": "n1"}}, "weight": 3}, {"do": "ring"},"#, "");
+    let (swarm, reduced) = (scenario(SWARM), scenario(&reduced_text));
     for seed in 0..200 {
         let plan = swarm.plan(seed);
-        let weight = |stream: usize, pick: usize| plan.chaos[stream].pick[pick].weight;
+        let weight = |stream: usize, choice: usize| plan.chaos[stream].pick[choice].weight;
         assert!(weight(0, 0) == weight(0, 1) && weight(0, 0) == weight(1, 0), "all crashes of swarms agree");
         assert!([0, 3].contains(&weight(0, 2)) && weight(0, 6) == 1 && weight(2, 0) == 1);
-        let all = off(&swarm, seed);
-        assert!(off(&fewer, seed).iter().all(|(family, off)| all[family] == *off), "{seed}");
+        let disabled = disabled_kinds(&swarm, seed);
+        assert!(
+            disabled_kinds(&reduced, seed).iter().all(|(kind, is_disabled)| disabled[kind] == *is_disabled),
+            "{seed}"
+        );
     }
 }
 
 #[test]
-fn what_swarm_mode_switched_off_is_told() {
+fn plan_records_fault_kinds_disabled_by_swarm() {
     let swarm = scenario(SWARM);
     for seed in 0..100 {
         let plan = swarm.plan(seed);
-        let drawn: BTreeMap<&str, &str> =
+        let samples: BTreeMap<&str, &str> =
             plan.drawn.iter().map(|(path, value)| (path.as_str(), value.as_str())).collect();
-        let off = off(&swarm, seed);
-        let names: Vec<&str> = off.iter().filter(|(_, off)| **off).map(|(family, _)| family.name()).collect();
-        let told = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
-        assert_eq!(drawn["chaos[0].swarm"], format!("{told} off"));
-        assert_eq!(drawn["chaos[1].swarm"], if off[&Family::Crash] { "crash off" } else { "nothing off" });
-        assert_eq!(drawn.len(), 2, "{drawn:?}");
+        let disabled = disabled_kinds(&swarm, seed);
+        let names: Vec<&str> =
+            disabled.iter().filter(|(_, is_disabled)| **is_disabled).map(|(kind, _)| kind.name()).collect();
+        let summary = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
+        assert_eq!(samples["chaos[0].swarm"], format!("{summary} off"));
+        assert_eq!(
+            samples["chaos[1].swarm"],
+            if disabled[&Family::Crash] { "crash off" } else { "nothing off" }
+        );
+        assert_eq!(samples.len(), 2, "{samples:?}");
     }
 }
 
 #[test]
-fn seeds_are_fixed_or_free() {
+fn seed_mode_defaults_to_free_and_can_be_fixed() {
     assert_eq!(scenario(r#""nodes": 3"#).seeds(), Seeds::Free(None));
     assert_eq!(scenario(r#""nodes": 3, "seed": 7"#).seeds(), Seeds::Free(Some(7)));
     let fixed = scenario(r#""nodes": 3, "seed": 7, "seeds": "fixed""#);
     assert_eq!((fixed.seeds(), fixed.plan(7).free), (Seeds::Fixed(7), false));
 }
 
-const OPEN: &str = r#""nodes": {"one_of": [3, 5, 7]}, "system": {"x": {"a": {"between": [1, 1000000]}}},
+const RANDOMIZED: &str = r#""nodes": {"one_of": [3, 5, 7]}, "system": {"x": {"a": {"between": [1, 1000000]}}},
     "network": {"loss": {"between": [0, 1]}, "latency": {"uniform": ["1ms", {"between": ["2ms", "900ms"]}]}}"#;
 
 #[test]
-fn the_same_seed_draws_the_same_and_another_something_else() {
-    let open = scenario(OPEN);
-    assert_eq!(open.plan(7).drawn, open.plan(7).drawn);
-    assert_ne!(open.plan(7).drawn, open.plan(8).drawn);
-    let paths: Vec<String> = open.plan(7).drawn.into_iter().map(|(path, _)| path).collect();
+fn sampled_values_are_determined_by_the_seed() {
+    let randomized = scenario(RANDOMIZED);
+    assert_eq!(randomized.plan(7).drawn, randomized.plan(7).drawn);
+    assert_ne!(randomized.plan(7).drawn, randomized.plan(8).drawn);
+    let paths: Vec<String> = randomized.plan(7).drawn.into_iter().map(|(path, _)| path).collect();
     assert_eq!(paths, ["nodes", "system.x.a", "network.latency.uniform[1]", "network.loss"]);
 }
 
 #[test]
-fn a_value_that_is_written_down_changes_no_other_draw() {
-    let cuts = [
+fn making_one_value_constant_leaves_other_samples_unchanged() {
+    let replacements = [
         (r#"{"one_of": [3, 5, 7]}"#, "3"),
         (r#"{"between": [1, 1000000]}"#, "1"),
         (r#"{"between": [0, 1]}"#, "0"),
         (r#"{"between": ["2ms", "900ms"]}"#, r#""2ms""#),
     ];
     for seed in 0..20 {
-        let all: BTreeMap<String, String> = scenario(OPEN).plan(seed).drawn.into_iter().collect();
-        for (open, plain) in cuts {
-            let rest = scenario(&OPEN.replace(open, plain)).plan(seed).drawn;
-            assert_eq!(rest.len(), 3, "{open}");
-            assert!(rest.iter().all(|(path, value)| all.get(path) == Some(value)), "{open}");
+        let all_samples: BTreeMap<String, String> =
+            scenario(RANDOMIZED).plan(seed).drawn.into_iter().collect();
+        for (random, constant) in replacements {
+            let remaining = scenario(&RANDOMIZED.replace(random, constant)).plan(seed).drawn;
+            assert_eq!(remaining.len(), 3, "{random}");
+            assert!(remaining.iter().all(|(path, value)| all_samples.get(path) == Some(value)), "{random}");
         }
     }
 }
 
 #[test]
-fn what_was_drawn_reads_back_as_the_plan_has_it() {
-    let plan = scenario(OPEN).plan(3);
-    let value =
-        |path: &str| plan.drawn.iter().find(|(p, _)| p == path).map(|(_, value)| value.clone()).unwrap();
+fn recorded_samples_reproduce_the_plan_values() {
+    let plan = scenario(RANDOMIZED).plan(3);
+    let value = |path: &str| {
+        plan.drawn.iter().find(|(other_path, _)| other_path == path).map(|(_, value)| value.clone()).unwrap()
+    };
     assert_eq!(value("nodes"), plan.nodes.to_string());
     assert_eq!(value("system.x.a"), plan.system.options["a"].to_string());
-    let text = OPEN
+    let text = RANDOMIZED
         .replace(r#"{"between": [0, 1]}"#, &value("network.loss"))
         .replace(r#"{"between": ["2ms", "900ms"]}"#, &format!("\"{}\"", value("network.latency.uniform[1]")));
     let resolved = scenario(&text).plan(3);
@@ -331,85 +346,86 @@ fn what_was_drawn_reads_back_as_the_plan_has_it() {
 }
 
 #[test]
-fn draws_reach_all_that_they_may() {
-    let open = scenario(OPEN);
-    let mut nodes = [0_u32; 8];
+fn samples_cover_the_whole_range() {
+    let randomized = scenario(RANDOMIZED);
+    let mut size_counts = [0_u32; 8];
     let (mut low, mut high) = (u64::MAX, 0);
     for seed in 0..600 {
-        let plan = open.plan(seed);
-        nodes[usize::from(plan.nodes)] += 1;
+        let plan = randomized.plan(seed);
+        size_counts[usize::from(plan.nodes)] += 1;
         let loss = plan.network.all.loss.to_per_billion();
         (low, high) = (low.min(loss), high.max(loss));
     }
-    assert!([3, 5, 7].iter().all(|&n| nodes[n] > 150), "{nodes:?}");
+    assert!([3, 5, 7].iter().all(|&n| size_counts[n] > 150), "{size_counts:?}");
     assert!(low < 10_000_000 && high > 990_000_000, "{low} {high}");
 }
 
-/// These very draws are what a seed means in a scenario. They may never change.
+/// Saved seeds depend on these exact samples, so they must never change.
 #[test]
-fn draws_mean_the_same_for_ever() {
-    let drawn: Vec<String> = scenario(OPEN).plan(42).drawn.into_iter().map(|(_, value)| value).collect();
-    assert_eq!(drawn, GOLDEN);
+fn samples_for_a_fixed_seed_match_golden_values() {
+    let samples: Vec<String> =
+        scenario(RANDOMIZED).plan(42).drawn.into_iter().map(|(_, value)| value).collect();
+    assert_eq!(samples, GOLDEN_SAMPLES);
 }
 
-const GOLDEN: [&str; 4] = ["7", "503578", "888.122299ms", "0.666596746"];
+const GOLDEN_SAMPLES: [&str; 4] = ["7", "503578", "888.122299ms", "0.666596746"];
 
-fn committed() -> Vec<PathBuf> {
-    let mut found = Vec::new();
+fn committed_scenarios() -> Vec<PathBuf> {
+    let mut paths = Vec::new();
     let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios")];
     while let Some(folder) = folders.pop() {
         for entry in folder.read_dir().expect("the folder of scenarios is there") {
             let path = entry.expect("its entries can be read").path();
             if path.is_dir() {
                 folders.push(path);
-            } else if path.extension().is_some_and(|end| end == "json")
+            } else if path.extension().is_some_and(|extension| extension == "json")
                 && !path.ends_with("scenario.schema.json")
             {
-                found.push(path);
+                paths.push(path);
             }
         }
     }
-    found.sort();
-    found
+    paths.sort();
+    paths
 }
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the committed files; the world does not")]
-fn every_committed_scenario_is_right_and_expects_something() {
-    let files = committed();
+fn committed_scenarios_are_valid_and_have_expectations() {
+    let files = committed_scenarios();
     assert!(files.len() >= 6, "{files:?}");
     for path in files {
         let text = std::fs::read_to_string(&path).unwrap();
-        let scenario = Scenario::parse(&path.display().to_string(), &text).unwrap_or_else(|found| {
-            panic!("{}", found.iter().map(|one| format!("{one}\n")).collect::<String>())
+        let scenario = Scenario::parse(&path.display().to_string(), &text).unwrap_or_else(|errors| {
+            panic!("{}", errors.iter().map(|error| format!("{error}\n")).collect::<String>())
         });
         assert_eq!(path.file_stem().unwrap(), scenario.name(), "a file has the name of its scenario");
         assert!(scenario.about().split_whitespace().count() >= 20, "{} tells too little", scenario.name());
         assert_eq!(scenario.warnings(), [], "{}", scenario.name());
         for seed in 0..50 {
             assert!(scenario.plan(seed).has_expectations(), "{}", scenario.name());
-            resolves(&scenario, seed).unwrap_or_else(|wrong| panic!("{wrong}"));
+            check_resolved_text(&scenario, seed).unwrap_or_else(|error| panic!("{error}"));
         }
     }
 }
 
 #[test]
-fn on_connections_nothing_is_expected_that_they_prevent() {
-    let expectations = |in_order: bool| {
-        let file = format!(
+fn ordered_network_drops_reorder_and_duplicate_expectations() {
+    let expectation_count = |in_order: bool| {
+        let fields = format!(
             r#""nodes": 3, "network": {{"in_order": {in_order}}},
             "expect": [{{"sometimes": "overtaken"}}, {{"sometimes": "duplicate"}}, {{"sometimes": "crashes"}}]"#
         );
-        plan(&file).expect.len()
+        plan(&fields).expect.len()
     };
-    assert_eq!((expectations(false), expectations(true)), (3, 1));
+    assert_eq!((expectation_count(false), expectation_count(true)), (3, 1));
 }
 
 #[test]
 fn true_and_false_in_options_give_the_same_plan_as_1_and_0() {
-    let file = r#""nodes": 3, "system": {"x": {"a": true, "b": false, "n2": {"a": false},
+    let fields = r#""nodes": 3, "system": {"x": {"a": true, "b": false, "n2": {"a": false},
         "c": {"one_of": [false, true, true]}, "d": {"between": [false, true]}}}"#;
-    let options = plan(file).system.options;
+    let options = plan(fields).system.options;
     assert_eq!([options["a"], options["b"], options["n2.a"]], [1, 0, 0]);
-    assert_eq!(plan(file), plan(&file.replace("true", "1").replace("false", "0")));
+    assert_eq!(plan(fields), plan(&fields.replace("true", "1").replace("false", "0")));
 }

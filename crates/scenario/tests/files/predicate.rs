@@ -1,16 +1,16 @@
-//! Predicates: what they say of a cluster, what they look like, and what is refused where.
+//! Evaluating, formatting and parsing predicates.
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::predicate::{ClusterView, Compare, Field, Group, NodeView, Predicate};
+use whitewater_scenario::predicate::{ClusterView, CompareOp, Field, Group, NodeView, Predicate};
 
 const MARKERS: [&str; 3] = ["truncated", "split_vote", "commits"];
 
 struct Cluster {
     nodes: Vec<NodeView>,
-    equal: bool,
+    logs_equal: bool,
     markers: [u64; 3],
 }
 
@@ -24,7 +24,7 @@ impl ClusterView for Cluster {
     }
 
     fn logs_equal(&self) -> bool {
-        self.equal
+        self.logs_equal
     }
 
     fn marker(&self, index: usize) -> u64 {
@@ -32,7 +32,8 @@ impl ClusterView for Cluster {
     }
 }
 
-/// n1 leads term 5, n2 follows behind, n3 is a candidate of term 6, n4 led term 9 and is down.
+/// n1 is the leader of term 5, n2 a lagging follower, n3 a candidate in term 6, and n4 a crashed
+/// leader of term 9.
 fn cluster() -> Cluster {
     let node = |up, role, term, commit_index| NodeView {
         up,
@@ -48,15 +49,15 @@ fn cluster() -> Cluster {
         node(true, Role::Candidate, 6, 7),
         node(false, Role::Leader, 9, 20),
     ];
-    Cluster { nodes, equal: false, markers: [2, 0, 1] }
+    Cluster { nodes, logs_equal: false, markers: [2, 0, 1] }
 }
 
-fn parsed(text: &str) -> Predicate {
-    Predicate::parse(text, &MARKERS).unwrap_or_else(|mistake| panic!("{text}: {mistake}"))
+fn parse(text: &str) -> Predicate {
+    Predicate::parse(text, &MARKERS).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 #[test]
-fn facts_hold_or_not() {
+fn atomic_predicates_evaluate_against_cluster_state() {
     let table = [
         ("leader elected", true),
         ("logs equal", false),
@@ -91,43 +92,47 @@ fn facts_hold_or_not() {
         ("n9.term >= 0", false),
     ];
     for (text, expected) in table {
-        assert_eq!(parsed(text).holds(&cluster()), expected, "{text}");
+        assert_eq!(parse(text).holds(&cluster()), expected, "{text}");
     }
 }
 
 #[test]
-fn an_empty_cluster_has_nothing() {
-    let empty = Cluster { nodes: Vec::new(), equal: true, markers: [0; 3] };
+fn empty_cluster_has_no_leader_and_term_zero() {
+    let empty = Cluster { nodes: Vec::new(), logs_equal: true, markers: [0; 3] };
     for (text, expected) in [("leader elected", false), ("term == 0", true), ("n1.term == 0", false)] {
-        assert_eq!(parsed(text).holds(&empty), expected, "{text}");
+        assert_eq!(parse(text).holds(&empty), expected, "{text}");
     }
 }
 
 #[test]
-fn joined_predicates_follow_the_truth_tables() {
-    let (yes, no) = ("leader elected", "logs equal");
-    let table =
-        [(no, no, false, false), (no, yes, false, true), (yes, no, false, true), (yes, yes, true, true)];
-    for (a, b, both, either) in table {
-        assert_eq!(parsed(&format!("{a} and {b}")).holds(&cluster()), both);
-        assert_eq!(parsed(&format!("{a} or {b}")).holds(&cluster()), either);
-        assert_eq!(parsed(&format!("not ({a} and {b})")).holds(&cluster()), !both);
-        assert_eq!(parsed(&format!("not {a} or not {b}")).holds(&cluster()), !both);
+fn and_or_not_follow_their_truth_tables() {
+    let (true_atom, false_atom) = ("leader elected", "logs equal");
+    let table = [
+        (false_atom, false_atom, false, false),
+        (false_atom, true_atom, false, true),
+        (true_atom, false_atom, false, true),
+        (true_atom, true_atom, true, true),
+    ];
+    for (a, b, conjunction, disjunction) in table {
+        assert_eq!(parse(&format!("{a} and {b}")).holds(&cluster()), conjunction);
+        assert_eq!(parse(&format!("{a} or {b}")).holds(&cluster()), disjunction);
+        assert_eq!(parse(&format!("not ({a} and {b})")).holds(&cluster()), !conjunction);
+        assert_eq!(parse(&format!("not {a} or not {b}")).holds(&cluster()), !conjunction);
     }
 }
 
 #[test]
-fn and_binds_closer_than_or_and_not_closest() {
-    let (yes, no) = ("leader elected", "logs equal");
-    assert!(parsed(&format!("{yes} or {yes} and {no}")).holds(&cluster()));
-    assert!(!parsed(&format!("({yes} or {yes}) and {no}")).holds(&cluster()));
-    assert!(!parsed(&format!("not {yes} and {no}")).holds(&cluster()));
-    assert!(parsed(&format!("not ({yes} and {no})")).holds(&cluster()));
-    assert!(parsed(&format!("not not {yes}")).holds(&cluster()));
+fn precedence_is_not_then_and_then_or() {
+    let (true_atom, false_atom) = ("leader elected", "logs equal");
+    assert!(parse(&format!("{true_atom} or {true_atom} and {false_atom}")).holds(&cluster()));
+    assert!(!parse(&format!("({true_atom} or {true_atom}) and {false_atom}")).holds(&cluster()));
+    assert!(!parse(&format!("not {true_atom} and {false_atom}")).holds(&cluster()));
+    assert!(parse(&format!("not ({true_atom} and {false_atom})")).holds(&cluster()));
+    assert!(parse(&format!("not not {true_atom}")).holds(&cluster()));
 }
 
 #[test]
-fn what_is_shown_is_evenly_spaced() {
+fn display_normalizes_predicate_spacing() {
     let table = [
         ("n3.commit>=10", "n3.commit >= 10"),
         (
@@ -137,24 +142,24 @@ fn what_is_shown_is_evenly_spaced() {
         ("((term>5))", "term > 5"),
         ("not(count( up )<3)", "not count(up) < 3"),
     ];
-    for (text, shown) in table {
-        assert_eq!(parsed(text).to_string(), shown);
+    for (text, normalized) in table {
+        assert_eq!(parse(text).to_string(), normalized);
     }
 }
 
 #[test]
-fn the_highest_node_that_is_named_is_known() {
+fn highest_node_returns_largest_referenced_node() {
     assert_eq!(
-        parsed("n2.term > 1 and (n7.role == leader or not n3.last > 2)").highest_node(),
+        parse("n2.term > 1 and (n7.role == leader or not n3.last > 2)").highest_node(),
         Some(NodeId(6))
     );
-    assert_eq!(parsed("leader elected or truncated").highest_node(), None);
+    assert_eq!(parse("leader elected or truncated").highest_node(), None);
 }
 
 #[test]
-fn wrong_texts_are_refused_at_their_place() {
-    let long = "term > 5 or ".repeat(100) + "term > 5";
-    let deep = "(".repeat(33) + "term > 5";
+fn invalid_predicate_is_rejected_with_its_offset() {
+    let too_long = "term > 5 or ".repeat(100) + "term > 5";
+    let too_deep = "(".repeat(33) + "term > 5";
     let table = [
         ("", 0, "expected a predicate, found the end"),
         ("leader", 6, "expected `elected`, found the end"),
@@ -184,18 +189,18 @@ fn wrong_texts_are_refused_at_their_place() {
         ("leader elected)", 14, "expected `and`, `or` or the end"),
         ("term > 5 && term < 9", 9, "expected `and`"),
         ("é", 0, "found `é`"),
-        (long.as_str(), 0, "too long (max 1000 bytes)"),
-        (deep.as_str(), 32, "too deeply (max 32 levels)"),
+        (too_long.as_str(), 0, "too long (max 1000 bytes)"),
+        (too_deep.as_str(), 32, "too deeply (max 32 levels)"),
     ];
-    for (text, at, word) in table {
-        let mistake = Predicate::parse(text, &MARKERS).expect_err(text);
-        assert_eq!(mistake.at, at, "{text}: {mistake}");
-        assert!(mistake.message.contains(word), "{text}: {mistake}");
+    for (text, offset, fragment) in table {
+        let error = Predicate::parse(text, &MARKERS).expect_err(text);
+        assert_eq!(error.at, offset, "{text}: {error}");
+        assert!(error.message.contains(fragment), "{text}: {error}");
     }
 }
 
 #[test]
-fn near_misses_are_guessed() {
+fn misspelled_keyword_gets_a_suggestion() {
     let table = [
         ("leader electd", "elected"),
         ("truncatd", "truncated"),
@@ -205,16 +210,16 @@ fn near_misses_are_guessed() {
         ("n1.role == leadr", "leader"),
         ("trem > 5", "term"),
     ];
-    for (text, meant) in table {
-        let mistake = Predicate::parse(text, &MARKERS).expect_err(text);
-        assert_eq!(mistake.help, Some(format!("did you mean `{meant}`?")), "{text}");
+    for (text, suggestion) in table {
+        let error = Predicate::parse(text, &MARKERS).expect_err(text);
+        assert_eq!(error.help, Some(format!("did you mean `{suggestion}`?")), "{text}");
     }
     assert_eq!(Predicate::parse("bananas", &MARKERS).expect_err("bananas").help, None);
 }
 
-fn any_fact() -> impl Strategy<Value = Predicate> {
+fn any_atom() -> impl Strategy<Value = Predicate> {
     let compare = || {
-        use Compare::{Above, AtLeast, AtMost, Below, Equal, NotEqual};
+        use CompareOp::{Above, AtLeast, AtMost, Below, Equal, NotEqual};
         prop::sample::select(vec![Equal, NotEqual, AtLeast, AtMost, Above, Below])
     };
     let field = || prop::sample::select(vec![Field::Term, Field::Commit, Field::Applied, Field::Last]);
@@ -235,9 +240,9 @@ fn any_fact() -> impl Strategy<Value = Predicate> {
 }
 
 fn any_predicate() -> impl Strategy<Value = Predicate> {
-    any_fact().prop_recursive(4, 16, 3, |inner| {
+    any_atom().prop_recursive(4, 16, 3, |inner| {
         prop_oneof![
-            inner.clone().prop_map(|one| Predicate::Not(Box::new(one))),
+            inner.clone().prop_map(|operand| Predicate::Not(Box::new(operand))),
             prop::collection::vec(inner.clone(), 2..4).prop_map(Predicate::All),
             prop::collection::vec(inner, 2..4).prop_map(Predicate::Any),
         ]
@@ -248,16 +253,16 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_shown_reads_back(predicate in any_predicate()) {
+    fn displayed_predicate_round_trips(predicate in any_predicate()) {
         let text = predicate.to_string();
         prop_assume!(text.len() <= 1_000);
         prop_assert_eq!(Predicate::parse(&text, &MARKERS), Ok(predicate));
     }
 
     #[test]
-    fn no_text_makes_it_panic(text in "(leader|elected|n3|not|and|or|count|term|[().<>=! é0-9]){0,30}") {
-        if let Err(mistake) = Predicate::parse(&text, &MARKERS) {
-            prop_assert!(mistake.at <= text.len() && mistake.width > 0);
+    fn predicate_parser_never_panics_on_arbitrary_text(text in "(leader|elected|n3|not|and|or|count|term|[().<>=! é0-9]){0,30}") {
+        if let Err(error) = Predicate::parse(&text, &MARKERS) {
+            prop_assert!(error.at <= text.len() && error.width > 0);
         }
     }
 }

@@ -1,15 +1,15 @@
-//! Capsules: what a resolved scenario looks like, and what a file may say it found.
+//! Capsules: the text of a resolved scenario, and the validation of its recorded failure.
 
-use crate::resolving::resolves;
+use crate::resolve_check::check_resolved_text;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Expect, Plan, SystemConfig};
-use whitewater_scenario::scenario::found::Found;
-use whitewater_scenario::scenario::set::Setting;
+use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
 
-/// A scenario that leaves open whatever can be left open.
-const OPEN: &str = r#"{
+/// A scenario that randomizes every value that can be random.
+const RANDOMIZED: &str = r#"{
   "$schema": "../scenario.schema.json", // For editors.
   "version": 1, "name": "open", "about": "All is open.", "nodes": { "one_of": [3, 5] },
   "run_for": { "between": ["8s", "9s"] }, "system": { "x": { "an option": { "between": [1, 9] }, "bug": "b" } },
@@ -42,21 +42,21 @@ const OPEN: &str = r#"{
 }"#;
 
 fn scenario(text: &str) -> Scenario {
-    Scenario::parse("a.json", text).unwrap_or_else(|found| panic!("{}", found[0]))
+    Scenario::parse("a.json", text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
 #[test]
-fn nothing_is_left_open_and_the_plan_is_the_same() {
-    let open = scenario(OPEN);
-    let places = OPEN.matches("between").count() + OPEN.matches("one_of").count();
+fn resolved_text_has_no_random_values_and_same_plan() {
+    let randomized = scenario(RANDOMIZED);
+    let random_value_count = RANDOMIZED.matches("between").count() + RANDOMIZED.matches("one_of").count();
     for seed in (0..300).chain([u64::MAX]) {
-        assert_eq!(open.plan(seed).drawn.len(), places + 1, "and swarm mode");
-        resolves(&open, seed).unwrap_or_else(|wrong| panic!("{wrong}"));
+        assert_eq!(randomized.plan(seed).drawn.len(), random_value_count + 1, "and swarm mode");
+        check_resolved_text(&randomized, seed).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
 #[test]
-fn it_reads_like_a_file_that_somebody_wrote() {
+fn resolved_text_keeps_field_order_and_compact_layout() {
     let text = r#"{
       "about": "b", /* Why. */ "version": 1, "name": "a", "nodes": { "one_of": [3] },
       "seeds": "free", "run_for": { "between": ["8s", "8s"] }, // How long.
@@ -65,8 +65,9 @@ fn it_reads_like_a_file_that_somebody_wrote() {
       "network": { "loss": { "one_of": [0.25] }, },
     }"#;
     let scenario = scenario(text);
-    let off = |seed: &u64| scenario.plan(*seed).chaos[0].pick.iter().map(|pick| pick.weight).eq([0, 3]);
-    let seed = (0..).find(off).unwrap();
+    let disables_only_ring =
+        |seed: &u64| scenario.plan(*seed).chaos[0].pick.iter().map(|choice| choice.weight).eq([0, 3]);
+    let seed = (0..).find(disables_only_ring).unwrap();
     let expected = r#"{
   "about": "b",
   "version": 1,
@@ -87,25 +88,28 @@ fn it_reads_like_a_file_that_somebody_wrote() {
   "network": { "loss": 0.25 }
 }
 "#;
-    assert_eq!(scenario.resolved(&scenario.plan(seed), None), expected.replace("SEED", &seed.to_string()));
+    assert_eq!(
+        scenario.resolved_text(&scenario.plan(seed), None),
+        expected.replace("SEED", &seed.to_string())
+    );
 }
 
 #[test]
-fn settings_are_in_it_and_the_schema_stays() {
+fn resolved_text_keeps_overrides_and_schema_path() {
     let setting = Setting::parse("network.loss=0.5").unwrap();
-    let set = Scenario::parse_with("a.json", OPEN, &[setting]).unwrap();
-    let text = set.resolved(&set.plan(4), None);
+    let overridden = Scenario::parse_with("a.json", RANDOMIZED, &[setting]).unwrap();
+    let text = overridden.resolved_text(&overridden.plan(4), None);
     assert!(text.contains("\"loss\": 0.5"), "{text}");
     assert!(text.starts_with("{\n  \"$schema\": \"../scenario.schema.json\",\n"), "{text}");
-    resolves(&set, 4).unwrap();
+    check_resolved_text(&overridden, 4).unwrap();
 }
 
 #[test]
-fn another_system_stands_in_it_with_its_bug() {
-    let without = r#"{"version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s"}"#;
-    for text in [OPEN, without] {
+fn resolved_text_uses_the_plans_system_options_and_bugs() {
+    let without_system = r#"{"version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s"}"#;
+    for text in [RANDOMIZED, without_system] {
         let scenario = scenario(text);
-        let choices = [
+        let configs = [
             (
                 Some("x".to_owned()),
                 BTreeMap::from([("batch".to_owned(), 8), ("odd name".to_owned(), u64::MAX)]),
@@ -117,18 +121,18 @@ fn another_system_stands_in_it_with_its_bug() {
             (Some("y".to_owned()), BTreeMap::new()),
             (None, BTreeMap::new()),
         ];
-        for (bug, options) in choices {
+        for (bug, options) in configs {
             let system = SystemConfig { name: "noraft".to_owned(), options, bug };
-            let text = scenario.resolved(&Plan { system: system.clone(), ..scenario.plan(9) }, None);
-            let again = Scenario::parse("a.json", &text).unwrap();
-            assert_eq!(again.plan(9).system, system, "{text}");
-            resolves(&again, 9).unwrap();
+            let text = scenario.resolved_text(&Plan { system: system.clone(), ..scenario.plan(9) }, None);
+            let reparsed = Scenario::parse("a.json", &text).unwrap();
+            assert_eq!(reparsed.plan(9).system, system, "{text}");
+            check_resolved_text(&reparsed, 9).unwrap();
         }
     }
 }
 
-fn found() -> Found {
-    Found {
+fn sample_failure() -> RecordedFailure {
+    RecordedFailure {
         property: Property::LogMatching,
         step: 812,
         time: Some(1_500_000_000),
@@ -142,36 +146,47 @@ fn found() -> Found {
 }
 
 #[test]
-fn what_was_found_goes_with_it_and_reads_back() {
-    let bare = Found { time: None, version: None, system: None, facts: Vec::new(), ladder: None, ..found() };
-    let open = scenario(OPEN);
-    for found in [found(), bare] {
-        let text = open.resolved(&open.plan(7), Some(&found));
+fn recorded_failure_round_trips_through_resolved_text() {
+    let minimal = RecordedFailure {
+        time: None,
+        version: None,
+        system: None,
+        facts: Vec::new(),
+        ladder: None,
+        ..sample_failure()
+    };
+    let randomized = scenario(RANDOMIZED);
+    for failure in [sample_failure(), minimal] {
+        let text = randomized.resolved_text(&randomized.plan(7), Some(&failure));
         let capsule = scenario(&text);
-        assert_eq!(capsule.found(), Some(&found), "{text}");
-        resolves(&capsule, 7).unwrap();
-        assert_eq!(scenario(&capsule.resolved(&capsule.plan(7), None)).found(), None);
-        assert_eq!(scenario(&text.replacen("0x0000000000c0ffee", "0xC0FFEE", 1)).found(), Some(&found));
+        assert_eq!(capsule.recorded_failure(), Some(&failure), "{text}");
+        check_resolved_text(&capsule, 7).unwrap();
+        assert_eq!(scenario(&capsule.resolved_text(&capsule.plan(7), None)).recorded_failure(), None);
+        assert_eq!(
+            scenario(&text.replacen("0x0000000000c0ffee", "0xC0FFEE", 1)).recorded_failure(),
+            Some(&failure)
+        );
     }
-    assert_eq!(scenario(OPEN).found(), None);
+    assert_eq!(scenario(RANDOMIZED).recorded_failure(), None);
 }
 
 #[test]
-fn a_capsule_as_a_scenario_expects_what_it_found_and_nothing_else() {
+fn converted_capsule_expects_only_its_recorded_violation() {
     let text = r#"{"version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s",
         "expect": [{ "committed_at_least": 9 }, { "finally": "logs equal" }]}"#;
     let plain = scenario(text);
-    assert_eq!(plain.clone().expecting_what_was_found().plan(1).expect.len(), 2);
-    let capsule = scenario(&plain.resolved(&plain.plan(1), Some(&found())));
+    assert_eq!(plain.clone().expect_recorded_failure().plan(1).expect.len(), 2);
+    let capsule = scenario(&plain.resolved_text(&plain.plan(1), Some(&sample_failure())));
     assert_eq!(capsule.plan(1).expect.len(), 2, "as the run had it that the record is of");
-    let expecting = capsule.expecting_what_was_found();
-    let expected = expecting.plan(1).expect;
+    let converted = capsule.expect_recorded_failure();
+    let expected = converted.plan(1).expect;
     assert!(matches!(expected[..], [Expect::Violates(Property::LogMatching)]), "{expected:?}");
-    assert_eq!(expecting.found(), None);
+    assert_eq!(converted.recorded_failure(), None);
 }
 
-/// What stands in `found`, the column where it is refused, a word of the message, a word of the help or nothing.
-const WRONG: &[(&str, usize, &str, &str)] = &[
+/// Each case: the value of the `sample_failure` field, the error's column, a fragment of its message, and a
+/// fragment of its help (or "").
+const INVALID_RECORDS: &[(&str, usize, &str, &str)] = &[
     (r#"{ "step": 1, "digest": "0x1" }"#, 1, "missing field `property`", ""),
     (r#"{ "property": "log_matching", "digest": "0x1" }"#, 1, "missing field `step`", ""),
     (r#"{ "property": "log_matching", "step": 1 }"#, 1, "missing field `digest`", ""),
@@ -230,15 +245,15 @@ const WRONG: &[(&str, usize, &str, &str)] = &[
 ];
 
 #[test]
-fn a_wrong_record_is_refused_at_its_place() {
-    for (record, column, word, help) in WRONG {
+fn invalid_recorded_failure_is_rejected_with_position() {
+    for (record, column, fragment, help) in INVALID_RECORDS {
         let text = format!(
             "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\", \"found\":\n{record}}}"
         );
-        let found: Vec<Diagnostic> = Scenario::parse("a.json", &text).expect_err(record);
-        let one = &found[0];
-        assert_eq!((one.line, one.column, found.len()), (2, *column, 1), "{one}");
-        assert!(one.message.contains(word), "{one}");
-        assert!(one.help.as_deref().unwrap_or("").contains(help), "{one}");
+        let errors: Vec<Diagnostic> = Scenario::parse("a.json", &text).expect_err(record);
+        let error = &errors[0];
+        assert_eq!((error.line, error.column, errors.len()), (2, *column, 1), "{error}");
+        assert!(error.message.contains(fragment), "{error}");
+        assert!(error.help.as_deref().unwrap_or("").contains(help), "{error}");
     }
 }

@@ -1,7 +1,7 @@
-//! The committed JSON Schema: it is fresh, every scenario is valid against it, and what is wrong is not.
+//! The committed JSON Schema is up to date, accepts every scenario and rejects invalid ones.
 //!
-//! The judge below knows the keywords that the schema uses and panics at any other, so that nothing in the
-//! schema goes unjudged.
+//! The validator below supports only the keywords that the schema uses, and panics on any other, so
+//! that no part of the schema goes unchecked.
 
 use expect_test::expect_file;
 use serde_json::{Map, Value, json};
@@ -9,20 +9,20 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::{Scenario, schema};
 
-/// What the schema says about `value` that does not hold, by path; empty when it is valid.
-fn judge(root: &Value, schema: &Value, value: &Value, path: &str) -> Vec<String> {
-    if let Some(all) = schema.as_bool() {
-        return if all { Vec::new() } else { vec![format!("{path}: nothing is allowed here")] };
+/// Returns each schema violation in `value`, prefixed with its path.
+fn validate(root: &Value, schema: &Value, value: &Value, path: &str) -> Vec<String> {
+    if let Some(allows_all) = schema.as_bool() {
+        return if allows_all { Vec::new() } else { vec![format!("{path}: nothing is allowed here")] };
     }
     let rules = schema.as_object().expect("a schema is an object");
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     for (keyword, rule) in rules {
-        wrong.extend(keyword_holds(root, rules, keyword, rule, value, path));
+        errors.extend(validate_keyword(root, rules, keyword, rule, value, path));
     }
-    wrong
+    errors
 }
 
-fn keyword_holds(
+fn validate_keyword(
     root: &Value,
     rules: &Map<String, Value>,
     keyword: &str,
@@ -30,37 +30,37 @@ fn keyword_holds(
     value: &Value,
     path: &str,
 ) -> Vec<String> {
-    let valid = |schema: &Value| judge(root, schema, value, path).is_empty();
-    let number = || rule.as_u64().expect("a count is a whole number") as usize;
-    let holds = match keyword {
+    let is_valid = |schema: &Value| validate(root, schema, value, path).is_empty();
+    let limit = || rule.as_u64().expect("a count is a whole number") as usize;
+    let passed = match keyword {
         "$ref" => {
-            let name = word(rule).strip_prefix("#").expect("references are local");
-            return judge(root, root.pointer(name).expect("a reference leads somewhere"), value, path);
+            let name = expect_str(rule).strip_prefix("#").expect("references are local");
+            return validate(root, root.pointer(name).expect("a reference leads somewhere"), value, path);
         }
         "properties" | "patternProperties" | "additionalProperties" | "items" | "prefixItems" => {
-            return children_hold(root, rules, keyword, rule, value, path);
+            return validate_children(root, rules, keyword, rule, value, path);
         }
-        "anyOf" => list(rule).iter().any(valid),
-        "oneOf" => list(rule).iter().filter(|one| valid(one)).count() == 1,
-        "not" => !valid(rule),
-        "enum" => list(rule).contains(value),
+        "anyOf" => expect_array(rule).iter().any(is_valid),
+        "oneOf" => expect_array(rule).iter().filter(|variant| is_valid(variant)).count() == 1,
+        "not" => !is_valid(rule),
+        "enum" => expect_array(rule).contains(value),
         "const" => rule == value,
-        "type" => has_type(value, word(rule)),
-        "pattern" => value.as_str().is_none_or(|text| matches(word(rule), text)),
+        "type" => has_type(value, expect_str(rule)),
+        "pattern" => value.as_str().is_none_or(|text| regex_matches(expect_str(rule), text)),
         "required" => value
             .as_object()
-            .is_none_or(|object| list(rule).iter().all(|name| object.contains_key(word(name)))),
-        "minimum" => value.as_f64().is_none_or(|found| found >= bound(rule)),
-        "maximum" => value.as_f64().is_none_or(|found| found <= bound(rule)),
-        "minItems" => value.as_array().is_none_or(|list| list.len() >= number()),
-        "maxItems" => value.as_array().is_none_or(|list| list.len() <= number()),
-        "minProperties" => value.as_object().is_none_or(|object| object.len() >= number()),
-        "maxProperties" => value.as_object().is_none_or(|object| object.len() <= number()),
-        "minLength" => value.as_str().is_none_or(|text| text.chars().count() >= number()),
-        "maxLength" => value.as_str().is_none_or(|text| text.chars().count() <= number()),
-        "uniqueItems" => {
-            value.as_array().is_none_or(|list| (1..list.len()).all(|n| !list[..n].contains(&list[n])))
-        }
+            .is_none_or(|object| expect_array(rule).iter().all(|name| object.contains_key(expect_str(name)))),
+        "minimum" => value.as_f64().is_none_or(|actual| actual >= expect_number(rule)),
+        "maximum" => value.as_f64().is_none_or(|actual| actual <= expect_number(rule)),
+        "minItems" => value.as_array().is_none_or(|list| list.len() >= limit()),
+        "maxItems" => value.as_array().is_none_or(|list| list.len() <= limit()),
+        "minProperties" => value.as_object().is_none_or(|object| object.len() >= limit()),
+        "maxProperties" => value.as_object().is_none_or(|object| object.len() <= limit()),
+        "minLength" => value.as_str().is_none_or(|text| text.chars().count() >= limit()),
+        "maxLength" => value.as_str().is_none_or(|text| text.chars().count() <= limit()),
+        "uniqueItems" => value
+            .as_array()
+            .is_none_or(|list| (1..list.len()).all(|index| !list[..index].contains(&list[index]))),
         "$schema"
         | "$defs"
         | "title"
@@ -72,11 +72,11 @@ fn keyword_holds(
         | "allowTrailingCommas" => true,
         unknown => panic!("the judge does not know `{unknown}`"),
     };
-    if holds { Vec::new() } else { vec![format!("{path}: {keyword} {rule}")] }
+    if passed { Vec::new() } else { vec![format!("{path}: {keyword} {rule}")] }
 }
 
-/// The keywords that look at fields and elements.
-fn children_hold(
+/// Validates the keywords that apply to object fields and array elements.
+fn validate_children(
     root: &Value,
     rules: &Map<String, Value>,
     keyword: &str,
@@ -84,53 +84,59 @@ fn children_hold(
     value: &Value,
     path: &str,
 ) -> Vec<String> {
-    let before = rules.get("prefixItems").and_then(Value::as_array).map_or(0, Vec::len);
-    let known = |name: &String| {
+    let prefix_len = rules.get("prefixItems").and_then(Value::as_array).map_or(0, Vec::len);
+    let is_declared = |name: &String| {
         let fields = |keyword| rules.get(keyword).and_then(Value::as_object).into_iter().flatten();
         fields("properties").any(|(field, _)| field == name)
-            || fields("patternProperties").any(|(pattern, _)| matches(pattern, name))
+            || fields("patternProperties").any(|(pattern, _)| regex_matches(pattern, name))
     };
     let fields = value.as_object().into_iter().flatten();
     let elements = value.as_array().into_iter().flatten().enumerate();
-    let field =
-        |schema: &Value, (name, one): (&String, &Value)| judge(root, schema, one, &format!("{path}.{name}"));
-    let element =
-        |schema: &Value, (n, one): (usize, &Value)| judge(root, schema, one, &format!("{path}[{n}]"));
+    let validate_field = |schema: &Value, (name, child): (&String, &Value)| {
+        validate(root, schema, child, &format!("{path}.{name}"))
+    };
+    let validate_element = |schema: &Value, (index, child): (usize, &Value)| {
+        validate(root, schema, child, &format!("{path}[{index}]"))
+    };
     match keyword {
         "properties" => fields
             .filter(|(name, _)| rule.get(name).is_some())
-            .flat_map(|one| field(&rule[one.0], one))
+            .flat_map(|entry| validate_field(&rule[entry.0], entry))
             .collect(),
         "patternProperties" => {
             let patterns = rule.as_object().expect("patterns are fields");
-            let mut of = Vec::new();
+            let mut errors = Vec::new();
             for (pattern, schema) in patterns {
-                let fields = fields.clone().filter(|(name, _)| matches(pattern, name));
-                of.extend(fields.flat_map(|one| field(schema, one)));
+                let fields = fields.clone().filter(|(name, _)| regex_matches(pattern, name));
+                errors.extend(fields.flat_map(|entry| validate_field(schema, entry)));
             }
-            of
+            errors
         }
-        "additionalProperties" => {
-            fields.filter(|(name, _)| !known(name)).flat_map(|one| field(rule, one)).collect()
-        }
-        "prefixItems" => elements.take(before).flat_map(|(n, one)| element(&rule[n], (n, one))).collect(),
-        _ => elements.skip(before).flat_map(|one| element(rule, one)).collect(),
+        "additionalProperties" => fields
+            .filter(|(name, _)| !is_declared(name))
+            .flat_map(|entry| validate_field(rule, entry))
+            .collect(),
+        "prefixItems" => elements
+            .take(prefix_len)
+            .flat_map(|(index, child)| validate_element(&rule[index], (index, child)))
+            .collect(),
+        _ => elements.skip(prefix_len).flat_map(|entry| validate_element(rule, entry)).collect(),
     }
 }
 
-fn matches(pattern: &str, text: &str) -> bool {
+fn regex_matches(pattern: &str, text: &str) -> bool {
     regex_lite::Regex::new(pattern).expect("a pattern").is_match(text)
 }
 
-fn list(rule: &Value) -> &[Value] {
+fn expect_array(rule: &Value) -> &[Value] {
     rule.as_array().expect("this keyword has a list")
 }
 
-fn word(rule: &Value) -> &str {
+fn expect_str(rule: &Value) -> &str {
     rule.as_str().expect("this keyword has a single word")
 }
 
-fn bound(rule: &Value) -> f64 {
+fn expect_number(rule: &Value) -> f64 {
     rule.as_f64().expect("a bound is a number")
 }
 
@@ -146,46 +152,46 @@ fn has_type(value: &Value, name: &str) -> bool {
     }
 }
 
-fn parsed() -> Value {
+fn parsed_schema() -> Value {
     serde_json::from_str(&schema()).expect("the schema is JSON")
 }
 
-fn folder() -> PathBuf {
+fn scenarios_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios")
 }
 
 #[test]
-fn the_committed_schema_is_fresh() {
-    expect_file![folder().join("scenario.schema.json")].assert_eq(&schema());
+fn committed_schema_matches_generated_schema() {
+    expect_file![scenarios_dir().join("scenario.schema.json")].assert_eq(&schema());
 }
 
-/// The files of scenarios below a folder.
-fn files(folder: &Path) -> Vec<PathBuf> {
+/// All scenario files in a directory tree.
+fn scenario_files(folder: &Path) -> Vec<PathBuf> {
     let entries = folder.read_dir().expect("the folder of scenarios is there");
     let paths = entries.map(|entry| entry.expect("its entries can be read").path());
-    let below = paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] });
-    below
-        .filter(|path| path.extension().is_some_and(|end| end == "json"))
+    let descendants = paths.flat_map(|path| if path.is_dir() { scenario_files(&path) } else { vec![path] });
+    descendants
+        .filter(|path| path.extension().is_some_and(|extension| extension == "json"))
         .filter(|path| !path.to_string_lossy().ends_with(".schema.json"))
         .collect()
 }
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the committed files; the world does not")]
-fn every_committed_scenario_is_valid_and_names_the_schema() {
-    let (schema, folder) = (parsed(), folder());
-    let files = files(&folder);
+fn committed_scenarios_reference_and_satisfy_the_schema() {
+    let (schema, folder) = (parsed_schema(), scenarios_dir());
+    let files = scenario_files(&folder);
     assert!(files.len() >= 6, "{files:?}");
     for path in files {
         let mut text = std::fs::read_to_string(&path).unwrap();
         json_strip_comments::strip(&mut text).unwrap();
         let value: Value = serde_json::from_str(&text).unwrap();
-        assert_eq!(judge(&schema, &schema, &value, ""), Vec::<String>::new(), "{}", path.display());
-        let named =
+        assert_eq!(validate(&schema, &schema, &value, ""), Vec::<String>::new(), "{}", path.display());
+        let schema_ref =
             value["$schema"].as_str().unwrap_or_else(|| panic!("{} names no $schema", path.display()));
-        let leads_to = path.parent().unwrap().join(named).canonicalize().unwrap();
+        let schema_path = path.parent().unwrap().join(schema_ref).canonicalize().unwrap();
         assert_eq!(
-            leads_to,
+            schema_path,
             folder.join("scenario.schema.json").canonicalize().unwrap(),
             "{}",
             path.display()
@@ -193,8 +199,8 @@ fn every_committed_scenario_is_valid_and_names_the_schema() {
     }
 }
 
-/// A scenario that uses what the committed ones may not.
-fn rich() -> Value {
+/// A scenario that covers features the committed ones might not use.
+fn full_scenario() -> Value {
     json!({
         "version": 1, "name": "rich", "about": "b", "nodes": {"between": [3, 7]}, "seed": 1, "seeds": "fixed",
         "run_for": {"one_of": ["5s", "10s"]},
@@ -228,14 +234,15 @@ fn rich() -> Value {
 }
 
 #[test]
-fn what_the_reader_takes_is_valid() {
-    let schema = parsed();
-    assert_eq!(judge(&schema, &schema, &rich(), ""), Vec::<String>::new());
-    Scenario::parse("rich.json", &rich().to_string()).unwrap_or_else(|found| panic!("{}", found[0]));
+fn full_scenario_passes_both_schema_and_parser() {
+    let schema = parsed_schema();
+    assert_eq!(validate(&schema, &schema, &full_scenario(), ""), Vec::<String>::new());
+    Scenario::parse("rich.json", &full_scenario().to_string())
+        .unwrap_or_else(|errors| panic!("{}", errors[0]));
 }
 
-/// Where something wrong is put into the rich scenario, around the cluster.
-fn wrong_surroundings() -> Vec<(&'static str, Value)> {
+/// Invalid values for the cluster and its environment, each with the JSON pointer to overwrite.
+fn invalid_environment_values() -> Vec<(&'static str, Value)> {
     vec![
         ("/version", json!(2)),
         ("/name", json!("Not A Name")),
@@ -280,8 +287,8 @@ fn wrong_surroundings() -> Vec<(&'static str, Value)> {
     ]
 }
 
-/// The same among what is done to the cluster, what is expected of it and what was found.
-fn wrong_deeds() -> Vec<(&'static str, Value)> {
+/// Invalid actions, expectations and recorded failures, each with the JSON pointer to overwrite.
+fn invalid_action_values() -> Vec<(&'static str, Value)> {
     vec![
         ("/timeline/0", json!({"at": "1s"})),
         ("/timeline/0", json!({"do": "heal"})),
@@ -322,68 +329,75 @@ fn wrong_deeds() -> Vec<(&'static str, Value)> {
 }
 
 #[test]
-fn what_is_wrong_is_not_valid() {
-    let schema = parsed();
-    for (place, wrong) in wrong_surroundings().into_iter().chain(wrong_deeds()) {
-        let mut value = rich();
-        *value.pointer_mut(place).unwrap_or_else(|| panic!("there is no {place}")) = wrong.clone();
-        assert_ne!(judge(&schema, &schema, &value, ""), Vec::<String>::new(), "{place} may be {wrong}");
-        assert!(Scenario::parse("wrong.json", &value.to_string()).is_err(), "{place} is read as {wrong}");
+fn invalid_values_fail_both_schema_and_parser() {
+    let schema = parsed_schema();
+    for (pointer, invalid) in invalid_environment_values().into_iter().chain(invalid_action_values()) {
+        let mut value = full_scenario();
+        *value.pointer_mut(pointer).unwrap_or_else(|| panic!("there is no {pointer}")) = invalid.clone();
+        assert_ne!(
+            validate(&schema, &schema, &value, ""),
+            Vec::<String>::new(),
+            "{pointer} may be {invalid}"
+        );
+        assert!(Scenario::parse("wrong.json", &value.to_string()).is_err(), "{pointer} is read as {invalid}");
     }
-    let mut value = rich();
+    let mut value = full_scenario();
     value["nodse"] = json!(3);
-    assert_eq!(judge(&schema, &schema, &value, ""), [".nodse: nothing is allowed here"]);
+    assert_eq!(validate(&schema, &schema, &value, ""), [".nodse: nothing is allowed here"]);
 }
 
-/// The path of every object within a value.
-fn objects(value: &Value, path: &str) -> Vec<String> {
-    let below: Vec<String> = match value {
+/// The JSON pointer of every object within a value.
+fn object_paths(value: &Value, path: &str) -> Vec<String> {
+    let descendants: Vec<String> = match value {
         Value::Object(fields) => {
-            fields.iter().flat_map(|(name, one)| objects(one, &format!("{path}/{name}"))).collect()
+            fields.iter().flat_map(|(name, child)| object_paths(child, &format!("{path}/{name}"))).collect()
         }
-        Value::Array(list) => {
-            list.iter().enumerate().flat_map(|(n, one)| objects(one, &format!("{path}/{n}"))).collect()
-        }
+        Value::Array(list) => list
+            .iter()
+            .enumerate()
+            .flat_map(|(index, child)| object_paths(child, &format!("{path}/{index}")))
+            .collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
     };
-    value.is_object().then(|| path.to_owned()).into_iter().chain(below).collect()
+    value.is_object().then(|| path.to_owned()).into_iter().chain(descendants).collect()
 }
 
-/// The name of every field that a schema knows, in whatever object, and what it says of it.
-fn fields(schema: &Value) -> Vec<(&str, &Value)> {
-    let known = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
-    let known = known.map(|(name, rule)| (name.as_str(), rule));
-    let inner: Vec<&Value> = match schema {
+/// The name and subschema of every field that a schema declares, at any depth.
+fn declared_fields(schema: &Value) -> Vec<(&str, &Value)> {
+    let declared = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
+    let declared = declared.map(|(name, rule)| (name.as_str(), rule));
+    let children: Vec<&Value> = match schema {
         Value::Object(rules) => rules.values().collect(),
         Value::Array(list) => list.iter().collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
     };
-    known.chain(inner.into_iter().flat_map(fields)).collect()
+    declared.chain(children.into_iter().flat_map(declared_fields)).collect()
 }
 
 #[test]
-fn no_field_may_be_null() {
-    let schema = parsed();
-    let fields = fields(&schema);
-    let allowed = |rule: &Value| judge(&schema, rule, &Value::Null, "").is_empty();
-    let allowed: Vec<&str> = fields.iter().filter(|(_, rule)| allowed(rule)).map(|(name, _)| *name).collect();
-    assert_eq!(allowed, [""; 0], "by the schema");
+fn schema_and_parser_reject_null_fields() {
+    let schema = parsed_schema();
+    let fields = declared_fields(&schema);
+    let allows_null = |rule: &Value| validate(&schema, rule, &Value::Null, "").is_empty();
+    let nullable: Vec<&str> =
+        fields.iter().filter(|(_, rule)| allows_null(rule)).map(|(name, _)| *name).collect();
+    assert_eq!(nullable, [""; 0], "by the schema");
     let names: BTreeSet<&str> = fields.iter().map(|(name, _)| *name).collect();
-    let places = objects(&rich(), "");
-    let taken = places.iter().flat_map(|place| names.iter().map(move |name| (place, *name)));
-    let taken: Vec<(&String, &str)> = taken
-        .filter(|(place, name)| {
-            let mut value = rich();
-            value.pointer_mut(place).expect("it is there")[name] = Value::Null;
+    let pointers = object_paths(&full_scenario(), "");
+    let candidates = pointers.iter().flat_map(|pointer| names.iter().map(move |name| (pointer, *name)));
+    let accepted: Vec<(&String, &str)> = candidates
+        .filter(|(pointer, name)| {
+            let mut value = full_scenario();
+            value.pointer_mut(pointer).expect("it is there")[name] = Value::Null;
             Scenario::parse("null.json", &value.to_string()).is_ok()
         })
         .collect();
-    assert_eq!(taken, [], "by the reader");
+    assert_eq!(accepted, [], "by the reader");
 }
 
 #[test]
-fn definitions_keep_their_keys_and_have_readable_titles() {
-    let schema = parsed();
+fn schema_definitions_have_stable_keys_and_titles() {
+    let schema = parsed_schema();
     for (key, title) in [("Act", "Action"), ("Wish", "Operation"), ("OpenTime", "Duration")] {
         assert_eq!(schema["$defs"][key]["title"], title);
     }

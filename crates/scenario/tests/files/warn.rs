@@ -1,4 +1,4 @@
-//! Doubtful files: each runs, and is warned of at its place. What is not certain is not said.
+//! Warnings about valid but suspicious files. A problem that is not certain produces no warning.
 
 use whitewater_scenario::scenario::{Diagnostic, Scenario, Severity};
 
@@ -6,12 +6,13 @@ fn warnings(fields: &str) -> Vec<Diagnostic> {
     let text = format!(
         "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\",\n{fields}}}"
     );
-    let scenario = Scenario::parse("a.json", &text).unwrap_or_else(|found| panic!("{fields}\n{}", found[0]));
+    let scenario =
+        Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{fields}\n{}", errors[0]));
     scenario.warnings().to_vec()
 }
 
-/// The fields of a file, the column of what is warned of, and a word about it.
-const DOUBTFUL: &[(&str, usize, &str)] = &[
+/// Each case: the file's fields, the warning's column, and a fragment of its message.
+const WARNING_CASES: &[(&str, usize, &str)] = &[
     (r#""network": { "latency": "80ms" }"#, 25, "median round trip (at least 160ms)"),
     (r#""network": { "latency": { "uniform": ["60ms", "100ms"] } }"#, 25, "160ms"),
     (r#""network": { "latency": { "exponential": { "mean": "1s" } } }"#, 25, "min election timeout (150ms)"),
@@ -98,38 +99,45 @@ const DOUBTFUL: &[(&str, usize, &str)] = &[
 ];
 
 #[test]
-fn a_minority_of_two_is_nobody() {
+fn minority_target_warns_in_cluster_of_at_most_two() {
     let text = |nodes: &str| {
         format!(
             r#"{{"version": 1, "name": "a", "about": "b", "nodes": {nodes}, "run_for": "8s",
                 "timeline": [{{"at": "1s", "do": {{"pause": {{"node": "minority"}}}}}}]}}"#
         )
     };
-    let warned = |nodes: &str| Scenario::parse("a.json", &text(nodes)).unwrap().warnings().to_vec();
-    for few in ["1", "2", r#"{"one_of": [1, 2]}"#] {
-        let found = warned(few);
-        assert!(found.len() == 1 && found[0].message.contains("selects no nodes"), "{few}: {found:?}");
+    let warnings_for = |nodes: &str| Scenario::parse("a.json", &text(nodes)).unwrap().warnings().to_vec();
+    for small in ["1", "2", r#"{"one_of": [1, 2]}"#] {
+        let diagnostics = warnings_for(small);
+        assert!(
+            diagnostics.len() == 1 && diagnostics[0].message.contains("selects no nodes"),
+            "{small}: {diagnostics:?}"
+        );
     }
-    for more in ["3", r#"{"between": [1, 3]}"#] {
-        assert_eq!(warned(more), [], "{more}");
-    }
-}
-
-#[test]
-fn what_is_doubtful_is_warned_of_at_its_place() {
-    for &(fields, column, word) in DOUBTFUL {
-        let found = warnings(fields);
-        assert_eq!(found.len(), 1, "{fields} {found:?}");
-        let one = &found[0];
-        assert_eq!((one.severity, one.line, one.column), (Severity::Warning, 2, column), "{one}");
-        assert!(one.message.contains(word), "{one}");
-        assert!(one.to_string().starts_with("warning: "), "{one}");
+    for larger in ["3", r#"{"between": [1, 3]}"#] {
+        assert_eq!(warnings_for(larger), [], "{larger}");
     }
 }
 
 #[test]
-fn what_may_be_meant_is_not_warned_of() {
-    let fine = [
+fn suspicious_settings_produce_one_warning_with_position() {
+    for &(fields, column, fragment) in WARNING_CASES {
+        let diagnostics = warnings(fields);
+        assert_eq!(diagnostics.len(), 1, "{fields} {diagnostics:?}");
+        let warning = &diagnostics[0];
+        assert_eq!(
+            (warning.severity, warning.line, warning.column),
+            (Severity::Warning, 2, column),
+            "{warning}"
+        );
+        assert!(warning.message.contains(fragment), "{warning}");
+        assert!(warning.to_string().starts_with("warning: "), "{warning}");
+    }
+}
+
+#[test]
+fn plausible_settings_produce_no_warning() {
+    let cases = [
         r#""network": { "latency": "75ms" }"#,
         r#""network": { "latency": { "between": ["1ms", "900ms"] } }"#,
         r#""network": { "latency": "80ms" }, "election_timeout": [{ "between": ["100ms", "200ms"] }, "300ms"]"#,
@@ -160,7 +168,7 @@ fn what_may_be_meant_is_not_warned_of() {
         r#""timeline": [{ "at": "5s", "do": "heal" }, { "when": "leader elected", "after": { "between": ["2s", "3s"] }, "do": "ring" }]"#,
         r#""timeline": [{ "at": "5s", "do": "heal" }, { "when": "leader elected", "after": "4s", "waits": false, "do": "ring" }]"#,
     ];
-    for fields in fine {
+    for fields in cases {
         assert_eq!(warnings(fields), [], "{fields}");
     }
 }

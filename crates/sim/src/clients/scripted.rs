@@ -1,40 +1,48 @@
 //! Clients that a scenario controls request by request, with `Act::Ask`. They follow no hints and never retry by
 //! themselves.
 
-use crate::clients::{Asked, Clients, Kind, workload};
+use crate::clients::{ClientKind, Clients, NewOperation, workload};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::chance::Keys;
-use whitewater_scenario::plan::Ask;
+use whitewater_scenario::draws::Keys;
+use whitewater_scenario::plan::ScriptedRequest;
 
 impl Clients {
-    /// Lets the client with this number send a request to `to`, where it arrives at once. Returns `None` if the client
-    /// is to repeat its last request and has not sent any.
-    pub(crate) fn told(
+    /// Starts a request from scripted client `script_id`, which reaches `to` without network delay.
+    /// Returns `None` if a retry is requested but the client has not sent anything yet.
+    pub(crate) fn scripted_request(
         &mut self,
-        number: u32,
-        ask: Ask,
+        script_id: u32,
+        ask: ScriptedRequest,
         to: NodeId,
         now: Nanos,
         keys: &Keys,
-    ) -> Option<Asked> {
-        let known = self.clients.iter().position(|client| client.kind == Kind::Told(number));
-        let client = known.map_or_else(|| self.add(Kind::Told(number), keys), |place| place as u32);
+    ) -> Option<NewOperation> {
+        let existing = self.clients.iter().position(|client| client.kind == ClientKind::Scripted(script_id));
+        let client =
+            existing.map_or_else(|| self.add(ClientKind::Scripted(script_id), keys), |index| index as u32);
         self.clients[client as usize].target = to;
         let (session, operation) = match ask {
-            Ask::Again => {
+            ScriptedRequest::Again => {
                 let session = self.sessions.iter().rposition(|session| session.client == client)?;
                 let operation = self.sessions[session].operation?;
-                return Some(Asked { request: self.send(session as u32, to), operation, next: None });
+                return Some(NewOperation {
+                    request: self.send(session as u32, to),
+                    operation,
+                    next_delay: None,
+                });
             }
-            Ask::Get(_) | Ask::Put(_) | Ask::Append(_) | Ask::CompareAndSet(_) => {
+            ScriptedRequest::Get(_)
+            | ScriptedRequest::Put(_)
+            | ScriptedRequest::Append(_)
+            | ScriptedRequest::CompareAndSet(_) => {
                 let session = self.idle_session(client);
                 let value = self.next_command(session).word();
-                (session, workload::told(ask, value, self.clients[client as usize].known)?)
+                (session, workload::scripted_operation(ask, value, self.clients[client as usize].last_seen)?)
             }
         };
-        self.clients[client as usize].asked += 1;
-        let nth = self.clients[client as usize].asked;
-        let request = self.begin(session, operation, nth, now);
-        Some(Asked { request, operation, next: None })
+        self.clients[client as usize].operation_count += 1;
+        let op_number = self.clients[client as usize].operation_count;
+        let request = self.begin(session, operation, op_number, now);
+        Some(NewOperation { request, operation, next_delay: None })
     }
 }

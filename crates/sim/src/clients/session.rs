@@ -3,7 +3,7 @@
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId};
 
-/// One session. Its number is the `client` of its commands.
+/// A client session. Its ID is the `client` field of its commands.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
     /// The client that owns the session.
@@ -13,35 +13,36 @@ pub(super) struct Session {
     /// The last operation.
     pub operation: Option<Operation>,
     /// The number of the last operation among all operations of its client.
-    pub nth: u64,
+    pub op_number: u64,
     /// Whether the client still waits for the answer to the last operation.
-    pub waits: bool,
+    pub is_pending: bool,
     /// How often the last operation was sent, retries included.
-    pub sent: u32,
-    /// How many hints the operation has followed since its client last waited without an answer.
+    pub attempts: u32,
+    /// How many redirects the operation has followed since the last timeout.
     pub redirects: u8,
-    /// The node that was asked last.
+    /// The node that the operation was last sent to.
     pub target: NodeId,
-    /// The node that is asked next if nobody answers, in a cluster that changes its members.
-    pub next: u8,
+    /// The round-robin cursor for retries after a timeout, used if the run has membership changes.
+    pub round_robin_node: u8,
     /// When the operation was first sent.
-    pub invoked: Nanos,
-    /// When the client stops waiting for that node.
+    pub invoked_at: Nanos,
+    /// When the request to `target` times out.
     pub deadline: Nanos,
     /// Whether an event that checks the deadline is scheduled.
-    pub watched: bool,
+    pub timeout_scheduled: bool,
 }
 
 impl Session {
     /// Returns true if the client still waits for the answer to `command`, which belongs to this session.
     pub(super) fn waits_for(&self, command: Command) -> bool {
-        self.waits && self.serial == command.serial()
+        self.is_pending && self.serial == command.serial()
     }
 
     /// Starts the next operation.
-    pub(super) fn begin(&mut self, operation: Operation, nth: u64, now: Nanos) {
+    pub(super) fn begin(&mut self, operation: Operation, op_number: u64, now: Nanos) {
         self.serial += 1;
-        (self.operation, self.nth, self.waits, self.invoked) = (Some(operation), nth, true, now);
-        (self.sent, self.redirects) = (0, 0);
+        (self.operation, self.op_number, self.is_pending, self.invoked_at) =
+            (Some(operation), op_number, true, now);
+        (self.attempts, self.redirects) = (0, 0);
     }
 }

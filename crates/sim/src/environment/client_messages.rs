@@ -3,21 +3,21 @@
 //! Clients are outside of the cluster. No partition separates a client from a node, but its messages take time and may
 //! be lost.
 
-use crate::clients::{Asked, Patience, Request, Says};
-use crate::contract_types::{Leases, breach};
-use crate::environment::{Answer, Environment, command_detail};
-use crate::queue::event::Scheduled;
-use crate::record::trace::What;
+use crate::clients::{NewOperation, Request, Response, TimeoutAction};
+use crate::contract_types::{Leases, contract_violation};
+use crate::environment::{Environment, ResponseInFlight, command_detail};
+use crate::queue::event::ScheduledEvent;
+use crate::record::trace::RecordKind;
 use whitewater_check::markers::Marker;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
-use whitewater_scenario::chance::mix;
+use whitewater_scenario::draws::mix;
 use whitewater_scenario::plan::Plan;
 
 impl Environment {
     /// Tells the checks which nodes are configured for ReadIndex or leases.
     pub(super) fn declare_read_modes(&mut self, plan: &Plan) {
         for node in (0..plan.nodes).map(NodeId) {
-            let config = plan.system.of_node(node);
+            let config = plan.system.for_node(node);
             let is_on = |option: &str| config.options.get(option).is_some_and(|value| *value != 0);
             if is_on("read_index") || is_on("lease_reads") {
                 self.checks.serves_reads(node, is_on("lease_reads"));
@@ -27,134 +27,143 @@ impl Environment {
 
     pub(crate) fn reply(&mut self, node: NodeId, command: Command, index: Index) {
         self.digest.absorb(index, command.word());
-        self.note(node, What::Replied, command_detail(Some(command), index));
-        let last = self.states.outcome(node, command, &self.checks);
-        if last.is_some_and(|last| last.index < index) {
+        self.record(node, RecordKind::Replied, command_detail(Some(command), index));
+        let applied = self.states.outcome(node, command, &self.checks);
+        if applied.is_some_and(|applied| applied.index < index) {
             self.mark(Marker::RetryFromSession);
         }
-        if self.checked {
+        if self.checks_enabled {
             // A retry is answered from the entry at which the command first took effect.
-            self.checks.replies(self.at(node), command, last.map_or(index, |last| last.index));
+            self.checks.on_reply(self.at(node), command, applied.map_or(index, |applied| applied.index));
         }
-        let result = last.map_or(0, |last| last.result);
-        self.tell(node, command, Says::Done { result, read_at: None });
+        let result = applied.map_or(0, |applied| applied.result);
+        self.send_response(node, command, Response::Done { result, read_at: None });
     }
 
-    pub(crate) fn answer(&mut self, node: NodeId, command: Command) {
+    pub(crate) fn answer_read(&mut self, node: NodeId, command: Command) {
         let Some(operation) = self.checks.operation(command) else { return };
         if !operation.is_read() {
-            breach(format_args!(
+            contract_violation(format_args!(
                 "`answer` is only for reads, but {command} ({operation}) is a write; commit and apply \
                  it, then use `reply`"
             ));
         }
-        if self.checked && self.leases != Leases::Outrun {
+        // Once clock drift exceeds the lease bound, a stale read is not the node's fault.
+        if self.checks_enabled && self.leases != Leases::Outrun {
             self.checks.served_read(self.at(node), command, self.leases != Leases::Off);
         }
         let (result, read_at) = self.states.read(node, operation, &self.checks);
-        if self.checked {
-            self.checks.replies(self.at(node), command, read_at);
+        if self.checks_enabled {
+            self.checks.on_reply(self.at(node), command, read_at);
         }
         self.digest.absorb(read_at, command.word());
-        self.note(node, What::Replied, command_detail(Some(command), read_at));
-        self.tell(node, command, Says::Done { result, read_at: Some(read_at) });
+        self.record(node, RecordKind::Replied, command_detail(Some(command), read_at));
+        self.send_response(node, command, Response::Done { result, read_at: Some(read_at) });
     }
 
     pub(crate) fn refuse(&mut self, node: NodeId, command: Command, hint: Option<NodeId>) {
         self.digest.absorb(u64::from(node.0), command.word());
-        self.note(node, What::Refused, command_detail(Some(command), 0));
-        self.tell(node, command, Says::Elsewhere(hint));
+        self.record(node, RecordKind::Refused, command_detail(Some(command), 0));
+        self.send_response(node, command, Response::Redirect(hint));
     }
 
     /// Sends an answer to the client of `command`.
-    fn tell(&mut self, from: NodeId, command: Command, says: Says) {
-        if !self.clients.have_asked(command) && self.checked {
-            // No client has asked for this command, and the checks report that.
+    fn send_response(&mut self, from: NodeId, command: Command, response: Response) {
+        if !self.clients.has_issued(command) && self.checks_enabled {
+            // No client issued this command; the checker reports it as a violation.
             let at = self.at(from);
             return self.checks.answered(at, command, 0, None);
         }
-        self.clients.responded(from, command, says);
-        let Some(delay) = self.way_of(command, true) else {
-            return self.note(from, What::AnswerLost, command_detail(Some(command), 0));
+        self.clients.record_response(from, command, response);
+        let Some(delay) = self.client_latency(command, true) else {
+            return self.record(from, RecordKind::AnswerLost, command_detail(Some(command), 0));
         };
-        let slot = self.answers.claim();
-        self.answers[slot] = Some(Answer { command, from, says });
-        self.schedule(delay, Scheduled::Answer(slot));
+        let slot = self.responses.allocate();
+        self.responses[slot] = Some(ResponseInFlight { command, from, response });
+        self.schedule(delay, ScheduledEvent::Response(slot));
     }
 
-    /// Records a new operation of a client. This happens even when the checks are off, because the state machines look
-    /// up here what a command asks for.
-    pub(crate) fn invoke(&mut self, asked: &Asked) {
-        let Request { command, to, .. } = asked.request;
+    /// Records a client's new operation. Needed even with checks disabled, because the state machines
+    /// look up each command's operation in the checker.
+    pub(crate) fn invoke(&mut self, operation: &NewOperation) {
+        let Request { command, to, .. } = operation.request;
         let at = At { time: self.now, step: self.steps, node: to };
-        self.checks.invoked(at, command, asked.operation);
-        self.gauges.asked(self.now);
+        self.checks.invoked(at, command, operation.operation);
+        self.gauges.on_request(self.now);
         self.digest.absorb(self.now << 8 | u64::from(to.0), command.word());
-        self.note_client(What::Asked, to, command);
+        self.record_client(RecordKind::Asked, to, command);
     }
 
     /// Sends a client's request.
-    pub(crate) fn request(&mut self, request: Request) {
-        let Request { command, to, .. } = request;
-        if let Some(deadline) = self.clients.watch(command, self.now) {
-            self.queue.push(deadline, Scheduled::Patience(command.client()).word());
+    pub(crate) fn send_request(&mut self, send_request: Request) {
+        let Request { command, to, .. } = send_request;
+        if let Some(deadline) = self.clients.arm_timeout(command, self.now) {
+            self.queue.push(deadline, ScheduledEvent::ClientTimeout(command.client()).pack());
         }
-        let Some(delay) = self.way_of(command, false) else {
-            return self.note_client(What::RequestLost, to, command);
+        let Some(delay) = self.client_latency(command, false) else {
+            return self.record_client(RecordKind::RequestLost, to, command);
         };
-        let slot = self.requests.claim();
-        self.requests[slot] = Some(request);
-        self.schedule(delay, Scheduled::Request(slot));
+        let slot = self.requests.allocate();
+        self.requests[slot] = Some(send_request);
+        self.schedule(delay, ScheduledEvent::Request(slot));
     }
 
-    /// How long `command` or its answer travels; `None` if it is lost.
-    fn way_of(&self, command: Command, back: bool) -> Option<Nanos> {
-        let draw = self.clients.have_asked(command).then(|| self.clients.draw_way(command, back))?;
-        self.network.client_way(draw)
+    /// The network delay of a request or its response; `None` if it is lost.
+    fn client_latency(&self, command: Command, is_response: bool) -> Option<Nanos> {
+        let draw =
+            self.clients.has_issued(command).then(|| self.clients.draw_network(command, is_response))?;
+        self.network.client_latency(draw)
     }
 
     /// Handles an answer that has reached its client.
-    pub(crate) fn answered(&mut self, Answer { command, from, says }: Answer) {
-        match says {
-            Says::Elsewhere(hint) => {
-                if let Some(request) = self.clients.refused(command, hint) {
+    pub(crate) fn deliver_response(
+        &mut self,
+        ResponseInFlight { command, from, response }: ResponseInFlight,
+    ) {
+        match response {
+            Response::Redirect(hint) => {
+                if let Some(request) = self.clients.handle_refusal(command, hint) {
                     self.mark(Marker::Redirected);
-                    self.request(request);
+                    self.send_request(request);
                 }
             }
-            Says::Done { result, read_at } => {
-                let Some(done) = self.clients.done(command, from, result) else { return };
-                if self.checked {
+            Response::Done { result, read_at } => {
+                let Some(completed) = self.clients.complete(command, from, result) else { return };
+                if self.checks_enabled {
                     let at = At { time: self.now, step: self.steps, node: from };
                     self.checks.answered(at, command, result, read_at);
                 }
-                self.gauges.answered(done.invoked, self.clients.waiting(), self.now);
+                self.gauges.on_response(completed.invoked_at, self.clients.pending_count(), self.now);
                 self.digest.absorb(self.now, mix(command.word(), result));
-                self.note_client(What::Answered, from, command);
-                if let Some(next) = done.next {
-                    self.schedule(next, Scheduled::Tick(done.client));
+                self.record_client(RecordKind::Answered, from, command);
+                if let Some(delay) = completed.next_delay {
+                    self.schedule(delay, ScheduledEvent::ClientTick(completed.client));
                 }
             }
         }
     }
 
-    /// Handles the end of a client's patience, if it still waits for an answer.
-    pub(crate) fn patience(&mut self, session: u32) {
-        match self.clients.look_again(session, self.now) {
-            Patience::Idle => {}
-            Patience::Until(deadline) => self.queue.push(deadline, Scheduled::Patience(session).word()),
-            Patience::Again(request) => {
-                self.note_client(What::AskedAgain, request.to, request.command);
-                self.request(request);
+    /// Handles a session's timeout event: reschedules it, retries the request, or abandons it.
+    pub(crate) fn handle_client_timeout(&mut self, session: u32) {
+        match self.clients.check_timeout(session, self.now) {
+            TimeoutAction::Idle => {}
+            TimeoutAction::WaitUntil(deadline) => {
+                self.queue.push(deadline, ScheduledEvent::ClientTimeout(session).pack())
             }
-            Patience::GivesUp(Some((client, next))) => self.schedule(next, Scheduled::Tick(client)),
-            Patience::GivesUp(None) => {}
+            TimeoutAction::Retry(request) => {
+                self.record_client(RecordKind::AskedAgain, request.to, request.command);
+                self.send_request(request);
+            }
+            TimeoutAction::GiveUp(Some((client, delay))) => {
+                self.schedule(delay, ScheduledEvent::ClientTick(client))
+            }
+            TimeoutAction::GiveUp(None) => {}
         }
     }
 
     /// Adds a record about a client to the trace. `node` is the node that the client talks to.
-    pub(crate) fn note_client(&mut self, what: What, node: NodeId, command: Command) {
+    pub(crate) fn record_client(&mut self, kind: RecordKind, node: NodeId, command: Command) {
         let at = At { time: self.now, step: self.steps, node };
-        self.trace.note(at, what, command_detail(Some(command), 0));
+        self.trace.record(at, kind, command_detail(Some(command), 0));
     }
 }

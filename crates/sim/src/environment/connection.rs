@@ -1,164 +1,166 @@
-//! Connections: what keeps the messages between two nodes in order, as TCP does.
+//! TCP-like connections that deliver the messages between two nodes in order.
 //!
-//! A scenario asks for them with `"in_order": true`. The network then delays what it would lose by chance, and each
-//! message waits for those before it. If a message cannot get through all the same, because of a cut, a crash or an act
-//! that drops it, the connection breaks: everything sent after it is lost, too. From then on the two nodes try again
-//! at the interval of heartbeats. When both run and reach each other, they have a new connection. What was still on its
-//! way in the old one is lost, and both replicas hear of it.
+//! A scenario enables them with `"in_order": true`. Random loss then becomes delay, and each
+//! message waits for its predecessors. If a message still cannot be delivered, because of a cut
+//! link, a crash or a drop action, the connection breaks and all later messages are lost too. The
+//! nodes then try to reconnect every heartbeat interval, and succeed once both are up and mutually
+//! reachable. Messages in flight on the old connection are lost, and both nodes are notified.
 
 use crate::environment::Environment;
-use crate::environment::flight::{Envelope, Way};
-use crate::net::intercept::Held;
-use crate::queue::event::Scheduled;
-use crate::record::trace::What;
+use crate::environment::node_messages::{Delivery, Envelope};
+use crate::net::intercept::HeldMessage;
+use crate::queue::event::ScheduledEvent;
+use crate::record::trace::RecordKind;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Nanos, NodeId};
 
 /// One direction of a connection.
 #[derive(Clone, Copy, Debug, Default)]
-struct Lane {
-    /// The number of the last message that was sent.
-    sent: u32,
-    /// The messages up to this number have arrived or are lost.
-    done: u32,
+struct Channel {
+    /// The sequence number of the last message sent.
+    last_sent: u32,
+    /// All messages up to this sequence number have been delivered or lost.
+    last_resolved: u32,
     /// When the last message arrives. Later ones arrive no earlier.
-    busy_until: Nanos,
+    last_arrival: Nanos,
 }
 
 /// The connections of a cluster. If its links do not keep order, there are none.
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
-    /// For each node, the peers that it is connected to, as bits.
-    up: Vec<u64>,
-    /// For each sender, its lanes to all receivers.
-    lanes: Vec<Lane>,
+    /// For each node, a bitmask of the peers it is connected to.
+    connected_peers: Vec<u64>,
+    /// One per (sender, receiver) pair, grouped by sender.
+    channels: Vec<Channel>,
 }
 
 impl Connections {
-    /// Starts over. With `in_order`, each of `nodes` nodes is connected to all others.
+    /// Resets all connections. With `in_order`, every node starts connected to all others.
     pub(crate) fn reset(&mut self, nodes: usize, in_order: bool) {
-        self.up.clear();
-        self.lanes.clear();
+        self.connected_peers.clear();
+        self.channels.clear();
         if in_order {
-            self.up.resize(nodes, u64::MAX);
-            self.lanes.resize(nodes * nodes, Lane::default());
+            self.connected_peers.resize(nodes, u64::MAX);
+            self.channels.resize(nodes * nodes, Channel::default());
         }
     }
 
-    /// Returns true if nodes talk over connections.
+    /// Returns true if the run uses ordered connections.
     #[inline]
-    pub(crate) fn exist(&self) -> bool {
-        !self.up.is_empty()
+    pub(crate) fn are_enabled(&self) -> bool {
+        !self.connected_peers.is_empty()
     }
 
     /// Returns true if a message that is about to arrive was lost with its connection.
     #[inline]
-    pub(crate) fn lost(&self, from: NodeId, to: NodeId, number: u32) -> bool {
-        self.exist() && number <= self.lanes[self.lane(from, to)].done
+    pub(crate) fn is_lost(&self, from: NodeId, to: NodeId, sequence: u32) -> bool {
+        self.are_enabled() && sequence <= self.channels[self.channel_index(from, to)].last_resolved
     }
 
-    fn lane(&self, from: NodeId, to: NodeId) -> usize {
-        from.slot() * self.up.len() + to.slot()
+    fn channel_index(&self, from: NodeId, to: NodeId) -> usize {
+        from.slot() * self.connected_peers.len() + to.slot()
     }
 
-    fn lane_mut(&mut self, from: NodeId, to: NodeId) -> &mut Lane {
-        let lane = self.lane(from, to);
-        &mut self.lanes[lane]
+    fn channel_mut(&mut self, from: NodeId, to: NodeId) -> &mut Channel {
+        let index = self.channel_index(from, to);
+        &mut self.channels[index]
     }
 
     fn is_up(&self, a: NodeId, b: NodeId) -> bool {
-        self.up[a.slot()] & b.bit() != 0
+        self.connected_peers[a.slot()] & b.bit() != 0
     }
 
-    /// Returns the time at which a message arrives that would arrive at `time` if it were alone.
-    fn arrival(&mut self, from: NodeId, to: NodeId, time: Nanos) -> Nanos {
-        let lane = self.lane_mut(from, to);
-        lane.busy_until = lane.busy_until.max(time);
-        lane.busy_until
+    /// Returns the arrival time of a message due at `time`, delayed until its predecessors arrive.
+    fn reserve_arrival(&mut self, from: NodeId, to: NodeId, time: Nanos) -> Nanos {
+        let channel = self.channel_mut(from, to);
+        channel.last_arrival = channel.last_arrival.max(time);
+        channel.last_arrival
     }
 
-    /// Loses everything that is on its way from one node to another.
-    fn lose(&mut self, from: NodeId, to: NodeId) {
-        let lane = self.lane_mut(from, to);
-        lane.done = lane.sent;
+    /// Drops all messages in flight from `from` to `to`.
+    fn drop_in_flight(&mut self, from: NodeId, to: NodeId) {
+        let channel = self.channel_mut(from, to);
+        channel.last_resolved = channel.last_sent;
     }
 }
 
 impl Environment {
-    /// What becomes of a message that is sent over a connection, if `what`, `delay` and `way` would become of it alone.
+    /// Adjusts the outcome of a send (`record_kind`, `delay`, `delivery`) for an ordered connection.
     #[cold]
     pub(super) fn send_in_order(
         &mut self,
         (from, to): (NodeId, NodeId),
-        number: u32,
+        sequence: u32,
         kind: Kind,
-        (what, delay, way): (What, Nanos, Way),
-    ) -> (What, Nanos, Way) {
-        self.connections.lane_mut(from, to).sent = number;
+        (record_kind, delay, delivery): (RecordKind, Nanos, Delivery),
+    ) -> (RecordKind, Nanos, Delivery) {
+        self.connections.channel_mut(from, to).last_sent = sequence;
         if !self.connections.is_up(from, to) {
-            return (What::Cut(kind), 0, Way::Ended);
+            return (RecordKind::Cut(kind), 0, Delivery::Dropped);
         }
-        match way {
-            Way::Ended => self.disconnect(from, to),
-            Way::Held => {}
-            Way::Flies { .. } => {
-                let arrival = self.connections.arrival(from, to, self.now.saturating_add(delay));
-                return (what, arrival - self.now, Way::Flies { copy: None });
+        match delivery {
+            Delivery::Dropped => self.disconnect(from, to),
+            Delivery::Held => {}
+            Delivery::InFlight { .. } => {
+                let arrival = self.connections.reserve_arrival(from, to, self.now.saturating_add(delay));
+                // An ordered connection never delivers duplicates.
+                return (record_kind, arrival - self.now, Delivery::InFlight { duplicate_delay: None });
             }
         }
-        (what, delay, way)
+        (record_kind, delay, delivery)
     }
 
-    /// Lets a message arrive, unless it has to wait for an earlier one. Returns true if it arrives.
+    /// Returns true if the message is next in order. Otherwise defers it behind its predecessors.
     #[cold]
     pub(crate) fn arrives_in_order(&mut self, slot: u32) -> bool {
-        let Envelope { from, to, number, .. } = self.messages[slot];
-        let lane = self.connections.lane_mut(from, to);
-        if number == lane.done + 1 {
-            lane.done = number;
+        let Envelope { from, to, sequence, .. } = self.messages[slot];
+        let channel = self.connections.channel_mut(from, to);
+        if sequence == channel.last_resolved + 1 {
+            channel.last_resolved = sequence;
             return true;
         }
-        let (done, messages) = (lane.done, &self.messages);
+        let (last_resolved, messages) = (channel.last_resolved, &self.messages);
         let is_before = |other: u32| {
             let other = &messages[other];
-            (other.from, other.to) == (from, to) && (done + 1..number).contains(&other.number)
+            (other.from, other.to) == (from, to) && (last_resolved + 1..sequence).contains(&other.sequence)
         };
         if !self.interceptor.hold_behind(slot, is_before) {
-            let arrival = self.connections.arrival(from, to, self.now);
-            self.queue.push(arrival, Scheduled::Deliver(slot).word());
+            let arrival = self.connections.reserve_arrival(from, to, self.now);
+            self.queue.push(arrival, ScheduledEvent::Deliver(slot).pack());
         }
         false
     }
 
-    /// Lets messages continue that were held.
-    pub(crate) fn let_go(&mut self, mut released: Vec<Held>) {
-        if self.connections.exist() {
-            released.sort_by_key(|held| self.messages[held.slot].number);
+    /// Schedules the delivery of messages that an interception has released.
+    pub(crate) fn schedule_released(&mut self, mut released: Vec<HeldMessage>) {
+        if self.connections.are_enabled() {
+            released.sort_by_key(|held| self.messages[held.slot].sequence);
         }
-        for Held { slot, delay, .. } in released {
+        for HeldMessage { slot, delay, .. } in released {
             let mut arrival = self.now.saturating_add(delay);
-            if self.connections.exist() {
+            if self.connections.are_enabled() {
                 let Envelope { from, to, .. } = self.messages[slot];
-                arrival = self.connections.arrival(from, to, arrival);
+                arrival = self.connections.reserve_arrival(from, to, arrival);
             }
-            self.queue.push(arrival, Scheduled::Deliver(slot).word());
+            self.queue.push(arrival, ScheduledEvent::Deliver(slot).pack());
         }
     }
 
     /// Breaks a connection because a message has reached a cut link or a process that is down. What was sent after that
     /// message is lost, too.
-    pub(super) fn break_behind(&mut self, from: NodeId, to: NodeId) {
-        if self.connections.exist() {
-            self.connections.lose(from, to);
+    pub(super) fn break_connection(&mut self, from: NodeId, to: NodeId) {
+        if self.connections.are_enabled() {
+            self.connections.drop_in_flight(from, to);
             self.disconnect(from, to);
         }
     }
 
-    /// Breaks all connections of a node that crashes. What is on its way to the node is lost, even if the node is back
-    /// before it would arrive.
+    /// Breaks all connections of a crashing node. Messages in flight to it are lost, even if it
+    /// restarts before they would arrive.
     pub(crate) fn disconnect_all(&mut self, node: NodeId) {
-        for peer in (0..self.connections.up.len() as u8).map(NodeId).filter(|peer| *peer != node) {
-            self.connections.lose(peer, node);
+        for peer in (0..self.connections.connected_peers.len() as u8).map(NodeId).filter(|peer| *peer != node)
+        {
+            self.connections.drop_in_flight(peer, node);
             self.disconnect(node, peer);
         }
     }
@@ -166,23 +168,23 @@ impl Environment {
     /// Breaks a connection. The nodes try to connect again after a while.
     fn disconnect(&mut self, a: NodeId, b: NodeId) {
         if self.connections.is_up(a, b) {
-            self.connections.up[a.slot()] &= !b.bit();
-            self.connections.up[b.slot()] &= !a.bit();
-            self.schedule(self.timing.heartbeat, Scheduled::Connect(a, b));
+            self.connections.connected_peers[a.slot()] &= !b.bit();
+            self.connections.connected_peers[b.slot()] &= !a.bit();
+            self.schedule(self.timing.heartbeat, ScheduledEvent::Connect(a, b));
         }
     }
 
     /// Connects two nodes again. Returns false if that is not possible now.
     pub(crate) fn connect(&mut self, a: NodeId, b: NodeId) -> bool {
-        let up = |node: NodeId| self.processes[node.slot()].up;
+        let is_running = |node: NodeId| self.processes[node.slot()].up;
         let blocked = self.interceptor.blocks(a, b) || self.interceptor.blocks(b, a);
-        if !up(a) || !up(b) || blocked || !self.network.hear_each_other(a, b) {
+        if !is_running(a) || !is_running(b) || blocked || !self.network.are_connected(a, b) {
             return false;
         }
-        self.connections.up[a.slot()] |= b.bit();
-        self.connections.up[b.slot()] |= a.bit();
-        self.connections.lose(a, b);
-        self.connections.lose(b, a);
+        self.connections.connected_peers[a.slot()] |= b.bit();
+        self.connections.connected_peers[b.slot()] |= a.bit();
+        self.connections.drop_in_flight(a, b);
+        self.connections.drop_in_flight(b, a);
         true
     }
 }

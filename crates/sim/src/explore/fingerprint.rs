@@ -1,4 +1,4 @@
-//! Fingerprints: 64 bits in place of a state. Two different states have the same one about once in 2^64 pairs.
+//! 64-bit state fingerprints. Two distinct states collide with a probability of about 2^-64.
 
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
@@ -14,19 +14,19 @@ impl Default for Fingerprint {
 
 impl Hasher for Fingerprint {
     fn finish(&self) -> u64 {
-        folded(self.0, 0x9e37_79b9_7f4a_7c15)
+        folded_multiply(self.0, 0x9e37_79b9_7f4a_7c15)
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        for part in bytes.chunks(8) {
-            let word = part.iter().fold(part.len() as u64, |word, byte| word << 8 | u64::from(*byte));
+        for chunk in bytes.chunks(8) {
+            let word = chunk.iter().fold(chunk.len() as u64, |word, byte| word << 8 | u64::from(*byte));
             self.write_u64(word);
         }
     }
 
     #[inline]
     fn write_u64(&mut self, word: u64) {
-        self.0 = folded(self.0 ^ word, 0xa409_3822_299f_31d1).wrapping_add(self.0.rotate_left(23));
+        self.0 = folded_multiply(self.0 ^ word, 0xa409_3822_299f_31d1).wrapping_add(self.0.rotate_left(23));
     }
 
     #[inline]
@@ -50,23 +50,23 @@ impl Hasher for Fingerprint {
     }
 }
 
-/// What is known of things by their fingerprints.
+/// A hash map keyed by fingerprint.
 #[expect(clippy::disallowed_types, reason = "values are looked up, and nothing depends on their order")]
 pub type Table<T> = std::collections::HashMap<u64, T, BuildHasherDefault<Fingerprint>>;
 
-/// Both halves of a product.
+/// Multiplies to 128 bits and XORs the high and low halves.
 #[inline]
-fn folded(a: u64, b: u64) -> u64 {
-    let wide = u128::from(a) * u128::from(b);
-    wide as u64 ^ (wide >> 64) as u64
+fn folded_multiply(a: u64, b: u64) -> u64 {
+    let product = u128::from(a) * u128::from(b);
+    product as u64 ^ (product >> 64) as u64
 }
 
 /// Hashes a value deterministically. Use it to implement `Replica::fingerprint` and
 /// `Replica::fingerprint_of`.
 #[must_use]
-pub fn fingerprint(of: &impl Hash) -> u64 {
+pub fn fingerprint(value: &impl Hash) -> u64 {
     let mut hasher = Fingerprint::default();
-    of.hash(&mut hasher);
+    value.hash(&mut hasher);
     hasher.finish()
 }
 
@@ -76,7 +76,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn small_differences_count() {
+    fn similar_inputs_have_distinct_fingerprints() {
         let words = (0..64).map(|bit| 1_u64 << bit).chain([0, u64::MAX]);
         let pairs: BTreeSet<u64> =
             words.clone().flat_map(|a| words.clone().map(move |b| fingerprint(&(a, b)))).collect();

@@ -1,41 +1,41 @@
-//! Schedules made of choices: what happens next in a small cluster, instead of what luck brings.
+//! Systematic exploration of a small cluster: each event is an explicit choice, not a random draw.
 //!
-//! The cluster runs in the same world as any other run, with the same checks. Its messages are all held, its
-//! timers fire only when chosen, and its disks need no time. The result of a step depends only on the node,
-//! the event, the time and the history that nodes share. So a step is run once in a real cluster and then
-//! cached. States that look the same to the checks are built and judged in a real cluster once.
+//! The cluster runs in the same simulator as any other run, with the same checks. All messages are
+//! held, timers fire only when chosen, and disks have no latency. The result of a step depends only
+//! on the node, the event, the time and the shared history, so each step is executed once in a real
+//! cluster and then cached. States that look the same to the checker are built and checked once.
 //!
-//! An [`Explorer`] stands in one state, lists the [`Choice`]s that it has there, and goes where it is told to. Whoever uses
-//! it decides which states to visit.
+//! An [`Explorer`] has a current state, lists the [`Choice`]s available in it, and moves on
+//! request. The caller decides which states to visit.
 //!
-//! | what | file |
+//! | Subject | Module |
 //! |---|---|
 //! | choices, bounds, and the explorer | this file |
-//! | states, and what may happen in them | `state` |
-//! | the steps that nodes are known to do | `step_cache` |
-//! | a real cluster, to try steps and to judge states | `trial` |
+//! | states and their enabled events | `state` |
+//! | cached step results | `step_cache` |
+//! | a real cluster that executes steps and checks states | `trial` |
 //! | fingerprints of nodes and messages | `observe` |
-//! | the history that nodes share | `ledger` |
+//! | the history that nodes share | `shared_history` |
 //! | random schedules | `sample` |
-//! | the environment in which nothing happens by itself | `model` |
-//! | a schedule as a scenario | `to_plan` |
+//! | the environment, which has no spontaneous events | `model` |
+//! | converting a schedule to a scenario | `to_plan` |
 
 mod fingerprint;
-mod ledger;
 mod model;
 mod observe;
 mod sample;
+mod shared_history;
 mod state;
 mod step_cache;
 mod to_plan;
 mod trial;
 
 pub use fingerprint::{Fingerprint, Table, fingerprint};
-pub use ledger::Reached;
 pub use sample::Sample;
+pub use shared_history::ScheduleProgress;
 
 use crate::explore::state::State;
-use crate::explore::step_cache::Known;
+use crate::explore::step_cache::StepCache;
 use crate::replica::{System, Unsupported};
 use std::fmt;
 use whitewater_check::finding::Finding;
@@ -43,76 +43,78 @@ use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Plan;
 
-/// How often things may happen in one schedule. Any message may come late or never.
+#[doc(hidden)]
+pub use crate::compat::explore::*;
+
+/// Limits on the events in one schedule. Any message may be delayed or lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bounds {
-    /// How many election timers run out.
+    /// The maximum number of election timeouts.
     pub timeouts: u8,
-    /// How often a leader sends heartbeats.
+    /// The maximum number of heartbeat timer events.
     pub heartbeats: u8,
-    /// How many requests a client sends to a leader.
+    /// The maximum number of client requests to a leader.
     pub requests: u8,
-    /// How many processes crash, between two steps or in the middle of one. They may start again.
+    /// The maximum number of crashes, between steps or in mid-step. Crashed nodes may restart.
     pub crashes: u8,
-    /// How many messages arrive once more. `None` if each may arrive any number of times.
+    /// The maximum number of duplicate deliveries; `None` for no limit.
     pub copies: Option<u8>,
 }
 
 /// What counts as one choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Grain {
+pub enum Granularity {
     /// Every event. This finds the shortest schedules.
     Events,
-    /// Every event that changes a node. The answers of nodes that stay as they are come by themselves. This has the fewest
-    /// states, but a schedule may have events that it does not need. It is possible only if messages may arrive any number
-    /// of times; otherwise every event counts.
+    /// Every event that changes a node. Messages that only elicit a reply are delivered automatically.
+    /// This gives the fewest states, but schedules may contain redundant events. It requires unlimited
+    /// duplicate deliveries; otherwise every event counts.
     Changes,
 }
 
-/// Something that may happen next.
+/// An event that the explorer can choose as the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Happens {
-    /// The election timer of this node runs out.
+pub enum ExploreEvent {
+    /// This node's election timer fires.
     Timeout(NodeId),
-    /// The interval timer of this node runs out, so that a leader sends heartbeats.
+    /// This node's interval timer fires, which makes a leader send heartbeats.
     Heartbeat(NodeId),
-    /// A client asks this node for a write.
+    /// A client sends a write to this node.
     Request(NodeId),
-    /// The message with this number arrives. They are numbered from 0 in the order in which they were sent. If each may
-    /// arrive any number of times, it stays on its way; otherwise the numbers after it become smaller.
+    /// The message at this index, in send order, is delivered. If duplicates are unlimited, it stays
+    /// in flight; otherwise it is removed and later indexes shift down.
     Arrives(u8),
-    /// A copy of the message with this number arrives, and the message stays on its way.
+    /// A duplicate of the message at this index is delivered, and the original stays in flight.
     CopyArrives(u8),
     /// This node crashes.
     Crash(NodeId),
-    /// This node, which has crashed, starts again.
+    /// This crashed node restarts.
     Restart(NodeId),
 }
 
-/// What an event is about.
+/// The node or message that an event refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum About {
-    /// This node.
+enum EventSubject {
     Node(NodeId),
-    /// The message with this number.
+    /// An index into the messages in flight.
     Message(usize),
 }
 
-impl Happens {
-    fn about(self) -> About {
+impl ExploreEvent {
+    fn subject(self) -> EventSubject {
         match self {
-            Self::Timeout(node) | Self::Heartbeat(node) | Self::Request(node) => About::Node(node),
-            Self::Crash(node) | Self::Restart(node) => About::Node(node),
-            Self::Arrives(number) | Self::CopyArrives(number) => About::Message(usize::from(number)),
+            Self::Timeout(node) | Self::Heartbeat(node) | Self::Request(node) => EventSubject::Node(node),
+            Self::Crash(node) | Self::Restart(node) => EventSubject::Node(node),
+            Self::Arrives(index) | Self::CopyArrives(index) => EventSubject::Message(usize::from(index)),
         }
     }
 }
 
-/// One choice: what happens next.
+/// One step of a schedule: an event and an optional crash point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Choice {
     /// The event.
-    pub happens: Happens,
+    pub happens: ExploreEvent,
     /// The node that handles the event crashes after this many of its effects. 0 if it does not crash.
     pub crash_after: u8,
 }
@@ -121,89 +123,90 @@ pub struct Choice {
 pub const LAST_EFFECT: u8 = u8::MAX;
 
 impl Choice {
-    /// The choice in three bytes, for files.
+    /// Serializes the choice into three bytes.
     #[must_use]
     pub fn to_bytes(self) -> [u8; 3] {
-        let (kind, what) = match self.happens {
-            Happens::Timeout(node) => (0, node.0),
-            Happens::Heartbeat(node) => (1, node.0),
-            Happens::Request(node) => (2, node.0),
-            Happens::Arrives(number) => (3, number),
-            Happens::CopyArrives(number) => (4, number),
-            Happens::Crash(node) => (5, node.0),
-            Happens::Restart(node) => (6, node.0),
+        let (kind, operand) = match self.happens {
+            ExploreEvent::Timeout(node) => (0, node.0),
+            ExploreEvent::Heartbeat(node) => (1, node.0),
+            ExploreEvent::Request(node) => (2, node.0),
+            ExploreEvent::Arrives(index) => (3, index),
+            ExploreEvent::CopyArrives(index) => (4, index),
+            ExploreEvent::Crash(node) => (5, node.0),
+            ExploreEvent::Restart(node) => (6, node.0),
         };
-        [kind, what, self.crash_after]
+        [kind, operand, self.crash_after]
     }
 
     /// Reverses [`Choice::to_bytes`]. `None` if no choice has these bytes.
     #[must_use]
-    pub fn from_bytes([kind, what, crash_after]: [u8; 3]) -> Option<Self> {
-        let happens = match kind {
-            0 => Happens::Timeout(NodeId(what)),
-            1 => Happens::Heartbeat(NodeId(what)),
-            2 => Happens::Request(NodeId(what)),
-            3 => Happens::Arrives(what),
-            4 => Happens::CopyArrives(what),
-            5 => Happens::Crash(NodeId(what)),
-            6 => Happens::Restart(NodeId(what)),
+    pub fn from_bytes([kind, operand, crash_after]: [u8; 3]) -> Option<Self> {
+        let event = match kind {
+            0 => ExploreEvent::Timeout(NodeId(operand)),
+            1 => ExploreEvent::Heartbeat(NodeId(operand)),
+            2 => ExploreEvent::Request(NodeId(operand)),
+            3 => ExploreEvent::Arrives(operand),
+            4 => ExploreEvent::CopyArrives(operand),
+            5 => ExploreEvent::Crash(NodeId(operand)),
+            6 => ExploreEvent::Restart(NodeId(operand)),
             _ => return None,
         };
-        Some(Self { happens, crash_after })
+        Some(Self { happens: event, crash_after })
     }
 }
 
-/// How many messages have a number.
-const MOST_FLYING: usize = u8::MAX as usize + 1;
+/// The maximum number of messages in flight, since a choice stores the index in one byte.
+const MAX_IN_FLIGHT: usize = u8::MAX as usize + 1;
 
-/// Goes from state to state in one cluster.
+/// Navigates the state space of one cluster.
 pub trait Explorer {
-    /// Goes back to the state after the first `kept` choices on the way here, and makes these choices.
-    fn go(&mut self, kept: usize, choices: &[Choice]);
+    /// Backtracks to the state after the first `prefix_len` choices of the current path, then applies
+    /// `choices`.
+    fn go(&mut self, prefix_len: usize, choices: &[Choice]);
 
-    /// The fingerprint of the present state.
+    /// The fingerprint of the current state.
     fn fingerprint(&self) -> u64;
 
-    /// The fingerprint of that part of the present state on which the judgement depends. States in which it is equal need
-    /// to be judged only once.
+    /// The fingerprint of the part of the current state that the checker sees. States with equal
+    /// values need to be checked only once.
     fn judged_by(&self) -> u64;
 
-    /// The first violation of an outcome property or of `log_order` on the way to the present state, if there
-    /// is one. A real cluster runs the schedule to find it.
+    /// Checks the current path by running it in a real cluster. Returns the first violation of a
+    /// safety property or of `log_order`, if any.
     ///
     /// # Errors
     ///
-    /// If that cluster gets into another state than the one that is expected. Then the fingerprints of the system leave out
-    /// something, or its nodes depend on something besides what they handle.
+    /// If the cluster reaches an unexpected state: either the system's fingerprints omit some state,
+    /// or its nodes depend on more than their inputs.
     fn judge(&mut self) -> Result<Option<Finding>, Unsupported>;
 
     /// Returns true if messages may arrive any number of times. That is so unless the bounds limit it, or the system has no
     /// fingerprints.
     fn repeats_messages(&self) -> bool;
 
-    /// Calls `each` with everything that may happen next and can lead to something new, and with the fingerprint of the
-    /// state after it.
+    /// Calls `visit` with every enabled choice that can lead to a new state, and the fingerprint of
+    /// that successor state.
     ///
     /// # Errors
     ///
-    /// If more messages are on their way than choices can tell apart, if the system does not behave
-    /// the same twice, or after an [`Explorer::program_failure`].
-    fn look_ahead(&mut self, each: &mut dyn FnMut(Choice, u64)) -> Result<(), Unsupported>;
+    /// If more messages are in flight than a choice can index, if the system is not deterministic, or
+    /// after an [`Explorer::program_failure`].
+    fn look_ahead(&mut self, visit: &mut dyn FnMut(Choice, u64)) -> Result<(), Unsupported>;
 
-    /// The way to the present state, as a scenario without any luck.
+    /// The current schedule as a scripted scenario.
     fn scenario(&mut self) -> Plan;
 
-    /// How far the schedule got that was judged last. `None` if this explorer does not keep track.
-    fn reached(&self) -> Option<Reached> {
+    /// The progress of the last schedule checked; `None` if this explorer does not track it.
+    fn reached(&self) -> Option<ScheduleProgress> {
         None
     }
 
-    /// Runs one random schedule within the bounds in a real cluster. The present state stays as it is. By
-    /// default the schedule is empty.
+    /// Runs one random schedule within the bounds in a real cluster, without changing the current
+    /// state. The default implementation runs an empty schedule.
     ///
     /// # Errors
     ///
-    /// If a step has another result than the same step had before in a sample, or after an
+    /// If a step's result differs from that of the same step in an earlier sample, or after an
     /// [`Explorer::program_failure`].
     fn sample(&mut self, seed: u64) -> Result<Sample, Unsupported> {
         let _ = seed;
@@ -220,122 +223,131 @@ pub trait Explorer {
 
 /// Explores a cluster of one system.
 pub(crate) struct Exploration<S: System> {
-    known: Known<S>,
-    grain: Grain,
-    /// The states on the way to the present one, and how many events lead to each.
+    cache: StepCache<S>,
+    granularity: Granularity,
+    /// The states along the current path, each with the number of events that lead to it.
     states: Vec<(State, usize)>,
-    /// All events on that way.
-    way: Vec<Choice>,
-    /// A state that is made and not kept.
-    next: State,
-    reached: Reached,
+    /// All events along the current path.
+    path: Vec<Choice>,
+    /// A reusable buffer for successor states.
+    scratch: State,
+    progress: ScheduleProgress,
     /// The results of the steps of all samples.
-    sampled: Table<u64>,
+    sample_results: Table<u64>,
 }
 
 impl<S: System> fmt::Debug for Exploration<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Exploration").field("way", &self.way).finish_non_exhaustive()
+        f.debug_struct("Exploration").field("way", &self.path).finish_non_exhaustive()
     }
 }
 
 impl<S: System> Exploration<S> {
-    /// Begins with a cluster whose nodes have just started.
+    /// Starts from a cluster whose nodes have just booted.
     pub(crate) fn new(
         plan: &Plan,
         bounds: Bounds,
-        grain: Grain,
+        granularity: Granularity,
         waived: Vec<Property>,
     ) -> Result<Self, Unsupported> {
-        let known = Known::<S>::new(model::laboratory(plan), bounds, waived)?;
-        let first = known.first(bounds);
-        let grain = if known.keeps_messages() { grain } else { Grain::Events };
-        let (way, reached, sampled) = Default::default();
-        Ok(Self { known, grain, next: first.clone(), states: vec![(first, 0)], way, reached, sampled })
+        let cache = StepCache::<S>::new(model::exploration_plan(plan), bounds, waived)?;
+        let initial = cache.initial_state(bounds);
+        let granularity = if cache.redelivers_messages() { granularity } else { Granularity::Events };
+        let (path, progress, sample_results) = Default::default();
+        Ok(Self {
+            cache,
+            granularity,
+            scratch: initial.clone(),
+            states: vec![(initial, 0)],
+            path,
+            progress,
+            sample_results,
+        })
     }
 
-    fn here(&self) -> &State {
+    fn current_state(&self) -> &State {
         &self.states.last().expect("the first state is never left").0
     }
 }
 
 impl<S: System> Explorer for Exploration<S> {
-    fn go(&mut self, kept: usize, choices: &[Choice]) {
-        self.states.truncate(kept + 1);
-        self.way.truncate(self.states[kept].1);
+    fn go(&mut self, prefix_len: usize, choices: &[Choice]) {
+        self.states.truncate(prefix_len + 1);
+        self.path.truncate(self.states[prefix_len].1);
         for choice in choices {
-            let mut state = self.here().clone();
+            let mut state = self.current_state().clone();
             if state.has_subject(choice.happens) {
-                self.known.follow(&mut state, &mut self.way, *choice, self.grain);
+                self.cache.advance(&mut state, &mut self.path, *choice, self.granularity);
             } else {
-                self.known.trial.diverged();
+                self.cache.cluster.report_divergence();
             }
-            self.states.push((state, self.way.len()));
+            self.states.push((state, self.path.len()));
         }
     }
 
     fn fingerprint(&self) -> u64 {
-        self.here().fingerprint()
+        self.current_state().fingerprint()
     }
 
     fn judged_by(&self) -> u64 {
-        self.here().judged_by()
+        self.current_state().checker_fingerprint()
     }
 
     fn judge(&mut self) -> Result<Option<Finding>, Unsupported> {
-        let Self { known, states, way, .. } = self;
-        let finding = known.judge(&states.last().expect("the first state is never left").0, way)?;
-        self.reached = known.trial.reached();
+        let Self { cache, states, path, .. } = self;
+        let finding = cache.check_state(&states.last().expect("the first state is never left").0, path)?;
+        self.progress = cache.cluster.progress();
         Ok(finding)
     }
 
     fn repeats_messages(&self) -> bool {
-        self.known.keeps_messages()
+        self.cache.redelivers_messages()
     }
 
-    fn look_ahead(&mut self, each: &mut dyn FnMut(Choice, u64)) -> Result<(), Unsupported> {
-        let Self { known, grain, states, way, next, .. } = self;
-        let here = &states.last().expect("the first state is never left").0;
-        if here.flying.len() > MOST_FLYING {
-            let why =
-                format!("more than {MOST_FLYING} messages are in flight at once; choose smaller bounds");
-            return Err(Unsupported(why));
+    fn look_ahead(&mut self, visit: &mut dyn FnMut(Choice, u64)) -> Result<(), Unsupported> {
+        let Self { cache, granularity, states, path, scratch, .. } = self;
+        let current = &states.last().expect("the first state is never left").0;
+        if current.in_flight.len() > MAX_IN_FLIGHT {
+            let reason =
+                format!("more than {MAX_IN_FLIGHT} messages are in flight at once; choose smaller bounds");
+            return Err(Unsupported(reason));
         }
-        let length = way.len();
-        for happens in here.events() {
-            known.with_crashes(here, way, happens, |known, way, choice| {
-                if known.is_idle(here, way, choice) {
+        let path_len = path.len();
+        for event in current.enabled_events() {
+            cache.for_each_crash_variant(current, path, event, |cache, path, choice| {
+                if cache.is_no_op(current, path, choice) {
                     return;
                 }
-                next.clone_from(here);
-                if known.follow(next, way, choice, *grain) {
-                    each(choice, next.fingerprint());
+                scratch.clone_from(current);
+                if cache.advance(scratch, path, choice, *granularity) {
+                    visit(choice, scratch.fingerprint());
                 }
-                way.truncate(length);
+                path.truncate(path_len);
             });
         }
-        known.trial.check()
+        cache.cluster.check_error()
     }
 
     fn scenario(&mut self) -> Plan {
-        let reads_clock = self.here().shared.reads_clock;
-        to_plan::scenario(&mut self.known.trial, &self.way, reads_clock)
+        let reads_clock = self.current_state().shared.reads_clock;
+        to_plan::scenario(&mut self.cache.cluster, &self.path, reads_clock)
     }
 
-    fn reached(&self) -> Option<Reached> {
-        Some(self.reached)
+    fn reached(&self) -> Option<ScheduleProgress> {
+        Some(self.progress)
     }
 
     fn sample(&mut self, seed: u64) -> Result<Sample, Unsupported> {
-        sample::run(&mut self.known.trial, self.states[0].0.left, seed, &mut self.sampled)
+        sample::run(&mut self.cache.cluster, self.states[0].0.remaining, seed, &mut self.sample_results)
     }
 
     fn program_failure(&mut self) -> Option<(Finding, Plan, usize)> {
-        let trial = &mut self.known.trial;
-        let (way, finding) = trial.program_failure.take()?;
-        let refusal = trial.refusal.take();
-        let plan = to_plan::scenario(trial, &way, true);
-        trial.refusal = refusal;
-        Some((finding, plan, way.len()))
+        let trial = &mut self.cache.cluster;
+        let (path, finding) = trial.program_failure.take()?;
+        // Building the scenario replays steps, which a pending error would block.
+        let refusal = trial.error.take();
+        let plan = to_plan::scenario(trial, &path, true);
+        trial.error = refusal;
+        Some((finding, plan, path.len()))
     }
 }

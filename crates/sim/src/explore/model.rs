@@ -1,65 +1,64 @@
-//! The model that is explored: an environment in which nothing happens by itself.
+//! The environment model used for exploration, in which no event occurs unless it is chosen.
 
-use crate::explore::Happens;
+use crate::explore::ExploreEvent;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::plan::{
-    Act, Ask, ClockPlan, CrashLeaves, DiskPlan, Due, Interference, LinkPlan, MessagePick, NetworkPlan, Plan,
-    TimelineAct, Timing,
+    Action, ClockPlan, CrashMode, DiskPlan, Interference, LinkPlan, MessageFilter, NetworkPlan, Plan,
+    ScriptedRequest, TimelineEntry, Timing, Trigger,
 };
 
 /// The time between two choices.
 pub(super) const MILLISECOND: Nanos = 1_000_000;
 
-/// Timeouts that no schedule reaches.
-const NEVER: Timing = Timing {
+/// Timeouts so long that no timer fires unless it is chosen.
+const FROZEN_TIMING: Timing = Timing {
     election_timeout_min: 600_000 * MILLISECOND,
     election_timeout_max: 600_000 * MILLISECOND,
     heartbeat: 60_000 * MILLISECOND,
 };
 
-/// Every message.
-pub(super) const ALL: MessagePick =
-    MessagePick { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
+pub(super) const ALL_MESSAGES: MessageFilter =
+    MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
 
-/// The client, and what it asks for. It follows no redirects, so a choice involves only one node.
+/// The scripted client and its request. It follows no redirects, so a choice involves one node.
 pub(super) const CLIENT: u32 = 1;
-pub(super) const WRITE: Ask = Ask::Put(0);
+pub(super) const WRITE: ScriptedRequest = ScriptedRequest::Put(0);
 
 /// How far all clocks advance before an event: a timer fires only after its period. The margin keeps nodes
 /// off the exact deadline, where the milliseconds between the events of a capsule would matter.
-pub(super) fn time_before(happens: Happens) -> Option<Nanos> {
+pub(super) fn clock_advance_before(event: ExploreEvent) -> Option<Nanos> {
     const MARGIN: Nanos = 1_000 * MILLISECOND;
-    match happens {
-        Happens::Timeout(_) => Some(NEVER.election_timeout_max + MARGIN),
-        Happens::Heartbeat(_) => Some(NEVER.heartbeat + MARGIN),
-        Happens::Request(_) | Happens::Arrives(_) | Happens::CopyArrives(_) => None,
-        Happens::Crash(_) | Happens::Restart(_) => None,
+    match event {
+        ExploreEvent::Timeout(_) => Some(FROZEN_TIMING.election_timeout_max + MARGIN),
+        ExploreEvent::Heartbeat(_) => Some(FROZEN_TIMING.heartbeat + MARGIN),
+        ExploreEvent::Request(_) | ExploreEvent::Arrives(_) | ExploreEvent::CopyArrives(_) => None,
+        ExploreEvent::Crash(_) | ExploreEvent::Restart(_) => None,
     }
 }
 
 /// Nodes start before the timeline can hold their messages. Slow links keep those messages in flight.
 pub(super) fn delay_first_messages(plan: &mut Plan) {
-    let slow = LinkPlan::reliable(Distribution::constant(NEVER.heartbeat));
-    plan.network.links = vec![(all_nodes(plan), all_nodes(plan), slow)];
+    let slow_link = LinkPlan::reliable(Distribution::constant(FROZEN_TIMING.heartbeat));
+    plan.network.links = vec![(all_nodes(plan), all_nodes(plan), slow_link)];
 }
 
 pub(super) fn all_nodes(plan: &Plan) -> u64 {
     (1 << plan.nodes) - 1
 }
 
-/// The same cluster in surroundings where nothing happens by itself: messages are held, timers do not run out, disks and
-/// clients need no time, and a crash loses what was not synced.
-pub(super) fn laboratory(plan: &Plan) -> Plan {
-    let at_once = || Distribution::constant(0);
+/// Derives a plan with the same cluster but no spontaneous events: messages are held, timers never
+/// fire, disks and clients have no latency, and a crash loses all unsynced writes.
+pub(super) fn exploration_plan(plan: &Plan) -> Plan {
+    let zero_latency = || Distribution::constant(0);
     Plan {
-        timing: NEVER,
+        timing: FROZEN_TIMING,
         network: NetworkPlan {
-            all: LinkPlan::reliable(at_once()),
+            all: LinkPlan::reliable(zero_latency()),
             links: Vec::new(),
             asymmetry: plan.network.asymmetry,
         },
-        disk: DiskPlan { sync: at_once(), crash_leaves: CrashLeaves::Nothing },
+        disk: DiskPlan { sync: zero_latency(), crash_leaves: CrashMode::Nothing },
         clock: ClockPlan::default(),
         settles: false,
         settle_within: None,
@@ -67,7 +66,7 @@ pub(super) fn laboratory(plan: &Plan) -> Plan {
         chaos: Vec::new(),
         measures: Vec::new(),
         expect: Vec::new(),
-        timeline: vec![act(0, Act::Intercept(ALL, Interference::Hold))],
+        timeline: vec![action(0, Action::Intercept(ALL_MESSAGES, Interference::Hold))],
         run_for: MILLISECOND,
         free: false,
         drawn: Vec::new(),
@@ -75,6 +74,6 @@ pub(super) fn laboratory(plan: &Plan) -> Plan {
     }
 }
 
-pub(super) fn act(time: Nanos, act: Act) -> TimelineAct {
-    TimelineAct { due: Due::At(time), act, lasts: None, standing: false, note: None }
+pub(super) fn action(time: Nanos, action: Action) -> TimelineEntry {
+    TimelineEntry { due: Trigger::At(time), act: action, lasts: None, standing: false, note: None }
 }

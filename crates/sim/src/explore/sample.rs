@@ -1,10 +1,10 @@
-//! Random schedules within the bounds. They run in a real cluster, and skip no step and merge no states, so
-//! they test the fingerprints of a system and identify its behaviour.
+//! Random schedules within the bounds. They run in a real cluster without caching steps or merging
+//! states, so they validate a system's fingerprints and give a digest of its behavior.
 
-use crate::explore::trial::Trial;
-use crate::explore::{Bounds, Choice, Happens, Reached, Table, fingerprint};
+use crate::explore::trial::ReplayCluster;
+use crate::explore::{Bounds, Choice, ExploreEvent, ScheduleProgress, Table, fingerprint};
 use crate::replica::{System, Unsupported};
-use whitewater_scenario::chance::mix;
+use whitewater_scenario::draws::mix;
 
 /// The length limit of a schedule, per node.
 const EVENTS_PER_NODE: usize = 16;
@@ -15,54 +15,56 @@ const EVENTS_PER_NODE: usize = 16;
 pub struct Sample {
     /// A hash of all its steps.
     pub digest: u64,
-    /// How far it got.
-    pub reached: Reached,
+    /// The progress that the schedule made.
+    pub reached: ScheduleProgress,
     /// The number of events after which it violated a safety property, if it did.
     pub violated_after: Option<usize>,
 }
 
-/// Runs the schedule of `seed`. `results` holds the result of every step of earlier samples; the system is
-/// refused if the same step has another result now.
+/// Runs the schedule for `seed`. `results` holds the result of every step of earlier samples; the
+/// system is rejected as nondeterministic if a step gives a different result.
 pub(super) fn run<S: System>(
-    trial: &mut Trial<S>,
-    mut left: Bounds,
+    cluster: &mut ReplayCluster<S>,
+    mut remaining: Bounds,
     seed: u64,
     results: &mut Table<u64>,
 ) -> Result<Sample, Unsupported> {
-    let mut random = seed;
-    let mut below = |limit: usize| {
-        random = fingerprint(&random);
-        (random % limit as u64) as usize
+    let mut rng_state = seed;
+    let mut random_below = |limit: usize| {
+        rng_state = fingerprint(&rng_state);
+        (rng_state % limit as u64) as usize
     };
     // Delivering in order elects leaders and commits entries; choosing freely finds the rare branches.
-    let calm = 1 << below(5);
-    let (mut sample, mut oldest) = (Sample::default(), 0);
-    trial.repeat(&[]);
-    for length in 1..=EVENTS_PER_NODE * usize::from(trial.plan().nodes) {
-        let state = trial.state(left);
-        let events = state.events();
+    let in_order_bias = 1 << random_below(5);
+    let (mut sample, mut next_undelivered) = (Sample::default(), 0);
+    cluster.replay(&[]);
+    for length in 1..=EVENTS_PER_NODE * usize::from(cluster.plan().nodes) {
+        let state = cluster.state(remaining);
+        let events = state.enabled_events();
         if events.is_empty() {
             break;
         }
-        let is_next = |event: &&Happens| matches!(event, Happens::Arrives(number) if *number >= oldest);
-        let next = events.iter().find(is_next).filter(|_| below(calm) > 0);
-        if let (Some(Happens::Arrives(number)), true) = (next, trial.keeps) {
-            oldest = number.saturating_add(1);
+        let is_next = |event: &&ExploreEvent| matches!(event, ExploreEvent::Arrives(index) if *index >= next_undelivered);
+        let next = events.iter().find(is_next).filter(|_| random_below(in_order_bias) > 0);
+        // Delivered messages stay in flight in this mode, so the cursor has to move past them.
+        if let (Some(ExploreEvent::Arrives(index)), true) = (next, cluster.redelivers) {
+            next_undelivered = index.saturating_add(1);
         }
-        let happens = next.copied().unwrap_or_else(|| events[below(events.len())]);
-        let crashes = state.may_crash_in(happens) && below(32) == 0;
-        let choice = Choice { happens, crash_after: if crashes { 1 + below(4) as u8 } else { 0 } };
-        let Some(step) = trial.step(choice) else { break };
-        left.take(choice);
+        let chosen = next.copied().unwrap_or_else(|| events[random_below(events.len())]);
+        let crashes = state.may_crash_in(chosen) && random_below(32) == 0;
+        let choice =
+            Choice { happens: chosen, crash_after: if crashes { 1 + random_below(4) as u8 } else { 0 } };
+        let Some(step) = cluster.step(choice) else { break };
+        remaining.consume(choice);
         let result = fingerprint(&(step.node, step.shared, &step.sent));
         sample.digest = mix(sample.digest, result);
-        if trial.violated().is_some() {
+        if cluster.violation().is_some() {
             sample.violated_after = Some(length);
             break;
         }
-        if *results.entry(state.key(choice)).or_insert(result) != result {
-            trial.diverged();
+        if *results.entry(state.cache_key(choice)).or_insert(result) != result {
+            cluster.report_divergence();
         }
     }
-    trial.check().map(|()| Sample { reached: trial.reached(), ..sample })
+    cluster.check_error().map(|()| Sample { reached: cluster.progress(), ..sample })
 }

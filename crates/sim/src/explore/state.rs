@@ -1,198 +1,212 @@
-//! States of a cluster: what its nodes, its messages and the judgements so far come to, as fingerprints.
+//! Abstract cluster states: fingerprints of the nodes, the messages in flight and the history.
 
-use crate::explore::{About, Bounds, Choice, Happens, fingerprint};
+use crate::explore::{Bounds, Choice, EventSubject, ExploreEvent, fingerprint};
 use whitewater_check::types::NodeId;
 
-/// What is known of a node.
+/// The explorer's view of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Node {
+pub(super) struct NodeSummary {
     /// The fingerprint of its state and its disk.
-    pub print: u64,
+    pub fingerprint: u64,
     /// The fingerprint of the part of it that the checks can see.
-    pub visible: u64,
+    pub visible_fingerprint: u64,
     pub is_up: bool,
-    pub leads: bool,
+    pub is_leader: bool,
     /// Whether its election timer can fire.
-    pub times_out: bool,
+    pub can_time_out: bool,
     /// Whether its interval timer is set.
-    pub ticks: bool,
+    pub has_interval_timer: bool,
 }
 
 /// What a step may depend on besides its node, its event and the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Shared {
-    /// The fingerprint of the ledger, and of whether a step has violated a property.
-    pub print: u64,
+pub(super) struct SharedState {
+    /// The fingerprint of the shared history, and of whether a step has violated a property.
+    pub fingerprint: u64,
     /// Whether any node has read its clock. From then on, the passing of time is a change of state.
     pub reads_clock: bool,
 }
 
-/// A message that is on its way.
+/// A message in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Flying {
+pub(super) struct InFlight {
     pub from: NodeId,
     pub to: NodeId,
     /// The fingerprint of its content alone.
     pub content: u64,
-    /// The fingerprint of all of this.
-    pub print: u64,
+    /// The fingerprint of sender, receiver and content.
+    pub fingerprint: u64,
 }
 
-impl Flying {
+impl InFlight {
     pub(super) fn new(from: NodeId, to: NodeId, content: u64) -> Self {
-        Self { from, to, content, print: fingerprint(&(from, to, content)) }
+        Self { from, to, content, fingerprint: fingerprint(&(from, to, content)) }
     }
 }
 
 /// A state of the cluster.
 #[derive(Debug)]
 pub(super) struct State {
-    pub nodes: Vec<Node>,
-    pub shared: Shared,
-    /// The messages on their way, in the order in which they were sent.
-    pub flying: Vec<Flying>,
+    pub nodes: Vec<NodeSummary>,
+    pub shared: SharedState,
+    /// The messages in flight, in send order.
+    pub in_flight: Vec<InFlight>,
     /// The unordered history, sorted: which node led each term, and which entries were held and committed.
     pub facts: Vec<u64>,
-    /// What may still happen.
-    pub left: Bounds,
-    /// The nodes that have done nothing and are alike but for their names, as a set. Which they are follows from the way here,
-    /// and decides only what need not be tried.
-    pub alike: u64,
+    /// The remaining budget for each kind of event.
+    pub remaining: Bounds,
+    /// Bitmask of the nodes that have taken no step and differ only in their IDs. It follows from the
+    /// path, and is used only for symmetry reduction.
+    pub symmetric_nodes: u64,
 }
 
 impl Clone for State {
     fn clone(&self) -> Self {
-        let Self { nodes, shared, flying, facts, left, alike } = self;
-        let (nodes, flying, facts) = (nodes.clone(), flying.clone(), facts.clone());
-        Self { nodes, shared: *shared, flying, facts, left: *left, alike: *alike }
+        let Self { nodes, shared, in_flight, facts, remaining, symmetric_nodes } = self;
+        let (nodes, in_flight, facts) = (nodes.clone(), in_flight.clone(), facts.clone());
+        Self {
+            nodes,
+            shared: *shared,
+            in_flight,
+            facts,
+            remaining: *remaining,
+            symmetric_nodes: *symmetric_nodes,
+        }
     }
 
     fn clone_from(&mut self, other: &Self) {
         self.nodes.clone_from(&other.nodes);
-        self.flying.clone_from(&other.flying);
+        self.in_flight.clone_from(&other.in_flight);
         self.facts.clone_from(&other.facts);
-        (self.shared, self.left, self.alike) = (other.shared, other.left, other.alike);
+        (self.shared, self.remaining, self.symmetric_nodes) =
+            (other.shared, other.remaining, other.symmetric_nodes);
     }
 }
 
 impl State {
     /// The fingerprint of the whole state.
     pub(super) fn fingerprint(&self) -> u64 {
-        let flying = self.flying.iter().fold(0_u64, |sum, flying| sum.wrapping_add(flying.print));
-        let nodes = self.nodes.iter().fold(0_u64, |sum, node| sum.wrapping_add(node.print));
-        fingerprint(&(self.judged_by(), nodes, flying, self.left))
+        // Sums make the fingerprint independent of the order of the messages.
+        let in_flight =
+            self.in_flight.iter().fold(0_u64, |sum, in_flight| sum.wrapping_add(in_flight.fingerprint));
+        let nodes = self.nodes.iter().fold(0_u64, |sum, node| sum.wrapping_add(node.fingerprint));
+        fingerprint(&(self.checker_fingerprint(), nodes, in_flight, self.remaining))
     }
 
-    /// The fingerprint of what judgements depend on.
-    pub(super) fn judged_by(&self) -> u64 {
-        let nodes = self.nodes.iter().map(|node| node.visible);
-        nodes.chain(self.facts.iter().copied()).fold(self.shared.print, u64::wrapping_add)
+    /// The fingerprint of the part of the state that the checker sees.
+    pub(super) fn checker_fingerprint(&self) -> u64 {
+        let nodes = self.nodes.iter().map(|node| node.visible_fingerprint);
+        nodes.chain(self.facts.iter().copied()).fold(self.shared.fingerprint, u64::wrapping_add)
     }
 
     /// The node that handles an event.
-    pub(super) fn actor(&self, happens: Happens) -> NodeId {
-        match happens.about() {
-            About::Node(node) => node,
-            About::Message(number) => self.flying[number].to,
+    pub(super) fn actor(&self, event: ExploreEvent) -> NodeId {
+        match event.subject() {
+            EventSubject::Node(node) => node,
+            EventSubject::Message(index) => self.in_flight[index].to,
         }
     }
 
-    /// Identifies everything that the result of a choice depends on. The timers that are left give the time.
+    /// Hashes everything that a choice's result depends on. The remaining timer budget implies the
+    /// time.
     #[inline]
-    pub(super) fn key(&self, Choice { happens, crash_after }: Choice) -> u64 {
-        let event = match happens {
-            Happens::Arrives(number) | Happens::CopyArrives(number) => self.flying[usize::from(number)].print,
-            Happens::Timeout(_) => 1,
-            Happens::Heartbeat(_) => 2,
-            Happens::Request(_) => 3,
-            Happens::Crash(_) => 4,
-            Happens::Restart(_) => 5,
+    pub(super) fn cache_key(&self, Choice { happens: chosen, crash_after }: Choice) -> u64 {
+        let event_hash = match chosen {
+            ExploreEvent::Arrives(index) | ExploreEvent::CopyArrives(index) => {
+                self.in_flight[usize::from(index)].fingerprint
+            }
+            ExploreEvent::Timeout(_) => 1,
+            ExploreEvent::Heartbeat(_) => 2,
+            ExploreEvent::Request(_) => 3,
+            ExploreEvent::Crash(_) => 4,
+            ExploreEvent::Restart(_) => 5,
         };
-        let rest = u32::from_le_bytes([0, crash_after, self.left.timeouts, self.left.heartbeats]);
-        let node = self.nodes[self.actor(happens).slot()].print;
-        node.rotate_left(31) ^ self.shared.print.rotate_left(13) ^ event ^ u64::from(rest)
+        let context =
+            u32::from_le_bytes([0, crash_after, self.remaining.timeouts, self.remaining.heartbeats]);
+        let node = self.nodes[self.actor(chosen).slot()].fingerprint;
+        node.rotate_left(31) ^ self.shared.fingerprint.rotate_left(13) ^ event_hash ^ u64::from(context)
     }
 
     /// Returns true if the node or message of an event exists.
-    pub(super) fn has_subject(&self, happens: Happens) -> bool {
-        match happens.about() {
-            About::Node(node) => node.slot() < self.nodes.len(),
-            About::Message(number) => number < self.flying.len(),
+    pub(super) fn has_subject(&self, event: ExploreEvent) -> bool {
+        match event.subject() {
+            EventSubject::Node(node) => node.slot() < self.nodes.len(),
+            EventSubject::Message(index) => index < self.in_flight.len(),
         }
     }
 
     /// Returns true if the node may crash while it handles this event.
-    pub(super) fn may_crash_in(&self, happens: Happens) -> bool {
-        self.left.crashes > 0 && !matches!(happens, Happens::Crash(_) | Happens::Restart(_))
+    pub(super) fn may_crash_in(&self, event: ExploreEvent) -> bool {
+        self.remaining.crashes > 0 && !matches!(event, ExploreEvent::Crash(_) | ExploreEvent::Restart(_))
     }
 
-    /// Returns true if this message is on its way.
-    pub(super) fn has(&self, message: &Flying) -> bool {
-        self.flying.iter().any(|flying| flying.print == message.print)
+    pub(super) fn contains_message(&self, message: &InFlight) -> bool {
+        self.in_flight.iter().any(|other| other.fingerprint == message.fingerprint)
     }
 
-    /// Returns true if a fact is known.
-    pub(super) fn knows(&self, fact: u64) -> bool {
+    pub(super) fn has_fact(&self, fact: u64) -> bool {
         self.facts.binary_search(&fact).is_ok()
     }
 
     /// Adds facts. Returns true if any of them is new.
-    pub(super) fn learn(&mut self, facts: &[u64]) -> bool {
+    pub(super) fn add_facts(&mut self, facts: &[u64]) -> bool {
         let before = self.facts.len();
         for fact in facts {
-            if let Err(place) = self.facts.binary_search(fact) {
-                self.facts.insert(place, *fact);
+            if let Err(position) = self.facts.binary_search(fact) {
+                self.facts.insert(position, *fact);
             }
         }
         self.facts.len() > before
     }
 
-    /// Everything that may happen next, without crashes in the middle of a step.
-    pub(super) fn events(&self) -> Vec<Happens> {
-        let Bounds { timeouts, heartbeats, requests, crashes, copies } = self.left;
-        let mut events = Vec::with_capacity(self.flying.len() + 4 * self.nodes.len());
-        for (number, flying) in (0..=u8::MAX).zip(&self.flying) {
-            if self.nodes[flying.to.slot()].is_up {
-                events.push(Happens::Arrives(number));
-                events.extend(copies.filter(|left| *left > 0).map(|_| Happens::CopyArrives(number)));
+    /// All events enabled in this state, excluding mid-step crashes.
+    pub(super) fn enabled_events(&self) -> Vec<ExploreEvent> {
+        let Bounds { timeouts, heartbeats, requests, crashes, copies } = self.remaining;
+        let mut events = Vec::with_capacity(self.in_flight.len() + 4 * self.nodes.len());
+        for (index, message) in (0..=u8::MAX).zip(&self.in_flight) {
+            if self.nodes[message.to.slot()].is_up {
+                events.push(ExploreEvent::Arrives(index));
+                events.extend(copies.filter(|count| *count > 0).map(|_| ExploreEvent::CopyArrives(index)));
             }
         }
         for (id, node) in (0..).map(NodeId).zip(&self.nodes) {
-            let mut add = |happens, can| events.extend(Some(happens).filter(|_| can));
-            add(Happens::Timeout(id), timeouts > 0 && node.is_up && node.times_out);
-            add(Happens::Heartbeat(id), heartbeats > 0 && node.is_up && node.ticks);
-            add(Happens::Request(id), requests > 0 && node.leads);
-            add(Happens::Crash(id), crashes > 0 && node.is_up);
-            add(Happens::Restart(id), !node.is_up);
+            let mut add = |event, enabled| events.extend(Some(event).filter(|_| enabled));
+            add(ExploreEvent::Timeout(id), timeouts > 0 && node.is_up && node.can_time_out);
+            add(ExploreEvent::Heartbeat(id), heartbeats > 0 && node.is_up && node.has_interval_timer);
+            add(ExploreEvent::Request(id), requests > 0 && node.is_leader);
+            add(ExploreEvent::Crash(id), crashes > 0 && node.is_up);
+            add(ExploreEvent::Restart(id), !node.is_up);
         }
-        events.retain(|happens| !self.has_a_twin(self.actor(*happens)));
+        events.retain(|event| !self.has_symmetric_twin(self.actor(*event)));
         events
     }
 
-    /// Returns true if a node has done nothing so far, and neither has one before it to which the same was sent. What
-    /// follows from a step of this node also follows from the same step of the other one, with their names exchanged.
-    fn has_a_twin(&self, node: NodeId) -> bool {
-        let sent = |node: NodeId| {
-            let to_it = self.flying.iter().filter(|flying| flying.to == node);
-            let mut sent: Vec<(NodeId, u64)> = to_it.map(|flying| (flying.from, flying.content)).collect();
-            sent.sort_unstable();
-            sent
+    /// Returns true if `node` and a lower-numbered node have both taken no step and have the same
+    /// pending messages. Steps of `node` are then redundant: they mirror the other's, with IDs swapped.
+    fn has_symmetric_twin(&self, node: NodeId) -> bool {
+        let inbox_of = |node: NodeId| {
+            let incoming = self.in_flight.iter().filter(|message| message.to == node);
+            let mut inbox: Vec<(NodeId, u64)> =
+                incoming.map(|message| (message.from, message.content)).collect();
+            inbox.sort_unstable();
+            inbox
         };
-        let is_alike = |node: NodeId| self.alike & node.bit() != 0;
-        is_alike(node) && (0..node.0).map(NodeId).any(|other| is_alike(other) && sent(other) == sent(node))
+        let is_symmetric = |node: NodeId| self.symmetric_nodes & node.bit() != 0;
+        is_symmetric(node)
+            && (0..node.0).map(NodeId).any(|other| is_symmetric(other) && inbox_of(other) == inbox_of(node))
     }
 }
 
 impl Bounds {
-    /// Counts a choice.
-    pub(super) fn take(&mut self, Choice { happens, crash_after }: Choice) {
-        match happens {
-            Happens::Timeout(_) => self.timeouts -= 1,
-            Happens::Heartbeat(_) => self.heartbeats -= 1,
-            Happens::Request(_) => self.requests -= 1,
-            Happens::CopyArrives(_) => self.copies = self.copies.map(|left| left - 1),
-            Happens::Crash(_) => self.crashes -= 1,
-            Happens::Arrives(_) | Happens::Restart(_) => {}
+    /// Deducts a choice from the remaining budget.
+    pub(super) fn consume(&mut self, Choice { happens: event, crash_after }: Choice) {
+        match event {
+            ExploreEvent::Timeout(_) => self.timeouts -= 1,
+            ExploreEvent::Heartbeat(_) => self.heartbeats -= 1,
+            ExploreEvent::Request(_) => self.requests -= 1,
+            ExploreEvent::CopyArrives(_) => self.copies = self.copies.map(|count| count - 1),
+            ExploreEvent::Crash(_) => self.crashes -= 1,
+            ExploreEvent::Arrives(_) | ExploreEvent::Restart(_) => {}
         }
         self.crashes -= u8::from(crash_after > 0);
     }

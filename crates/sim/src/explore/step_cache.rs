@@ -1,216 +1,229 @@
-//! What nodes are known to do: the steps that were tried, by the state of the node and what it handles.
+//! A cache of step results, keyed by the node's state and the event that it handles.
 
 use crate::explore::model;
-use crate::explore::state::{Flying, State};
-use crate::explore::trial::{Step, Trial};
-use crate::explore::{Bounds, Choice, Grain, Happens, LAST_EFFECT, Table};
+use crate::explore::state::{InFlight, State};
+use crate::explore::trial::{ReplayCluster, Step};
+use crate::explore::{Bounds, Choice, ExploreEvent, Granularity, LAST_EFFECT, Table};
 use crate::replica::{System, Unsupported};
-use crate::world::systems::{Systems, unforceable};
+use crate::world::systems::{Systems, unforceable_error};
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::plan::{MEMBERS, Plan};
+use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
 
-/// How many steps are remembered that do something, at about 300 bytes each. Of the others there may be three times as many,
-/// at 20 bytes each.
-const MOST: usize = 1 << 20;
+/// The maximum number of cached steps that have an effect, at about 300 bytes each. Three times as
+/// many no-op steps may be cached, at 20 bytes each.
+const MAX_CACHED_STEPS: usize = 1 << 20;
 
-/// The place of steps that do nothing.
-const NOWHERE: u32 = u32::MAX;
+/// The index stored for a step that has no effect.
+const NO_OP_INDEX: u32 = u32::MAX;
 
-/// The steps that are known, and a cluster to try others.
-pub(super) struct Known<S: System> {
-    pub trial: Trial<S>,
-    /// The nodes that are alike but for their names, as a set.
-    alike: u64,
-    /// Whether messages stay on their way when they arrive.
-    keeps: bool,
+/// Cached step results, and a real cluster that executes steps on a cache miss.
+pub(super) struct StepCache<S: System> {
+    pub cluster: ReplayCluster<S>,
+    /// Bitmask of the nodes that differ only in their IDs.
+    symmetric_nodes: u64,
+    /// Whether delivered messages stay in flight, so that they can be delivered again.
+    redelivers: bool,
     steps: Vec<Step>,
-    /// The place of each step in `steps`.
-    places: Table<u32>,
-    /// For each event of a node, after how many effects a crash makes a difference.
-    crashes: Table<Rc<[u8]>>,
+    /// Maps a cache key to an index into `steps`.
+    step_indexes: Table<u32>,
+    /// For each event of a node, the effect counts after which a crash has a distinct outcome.
+    crash_point_cache: Table<Rc<[u8]>>,
 }
 
-impl<S: System> Known<S> {
+impl<S: System> StepCache<S> {
     pub(super) fn new(plan: Plan, bounds: Bounds, waived: Vec<Property>) -> Result<Self, Unsupported> {
         let systems = Systems::<S>::configure(&plan)?;
-        (0..plan.nodes).try_for_each(|node| systems.of(NodeId(node)).explorable())?;
+        (0..plan.nodes).try_for_each(|node| systems.for_node(NodeId(node)).explorable())?;
         if !systems.can_force_timeouts() {
-            return Err(unforceable(&plan, "`explore`"));
+            return Err(unforceable_error(&plan, "`explore`"));
         }
-        let founders = plan.system.options.get(MEMBERS);
-        let has_outsiders = founders.is_some_and(|count| (1..u64::from(plan.nodes)).contains(count));
-        let are_alike = plan.stored.is_empty() && !has_outsiders && systems.treat_nodes_alike();
-        let trial = Trial::new(plan, bounds.copies.is_none(), waived)?;
-        let (keeps, are_alike) = (trial.keeps, are_alike && trial.envelopes().is_empty());
+        let member_count = plan.system.options.get(MEMBERS_OPTION);
+        let has_non_members = member_count.is_some_and(|count| (1..u64::from(plan.nodes)).contains(count));
+        // Symmetry reduction is sound only if all nodes start in the same state.
+        let is_symmetric = plan.stored.is_empty() && !has_non_members && systems.treat_nodes_alike();
+        let cluster = ReplayCluster::new(plan, bounds.copies.is_none(), waived)?;
+        let (redelivers, is_symmetric) = (cluster.redelivers, is_symmetric && cluster.envelopes().is_empty());
         Ok(Self {
-            trial,
-            alike: if are_alike { u64::MAX } else { 0 },
-            keeps,
+            cluster,
+            symmetric_nodes: if is_symmetric { u64::MAX } else { 0 },
+            redelivers,
             steps: Vec::new(),
-            places: Table::default(),
-            crashes: Table::default(),
+            step_indexes: Table::default(),
+            crash_point_cache: Table::default(),
         })
     }
 
     /// The state in which all nodes have just started.
-    pub(super) fn first(&self, left: Bounds) -> State {
-        State { alike: self.alike, ..self.trial.state(left) }
+    pub(super) fn initial_state(&self, remaining: Bounds) -> State {
+        State { symmetric_nodes: self.symmetric_nodes, ..self.cluster.state(remaining) }
     }
 
-    /// Returns true if a message that changes nothing can arrive without being noticed.
-    pub(super) fn keeps_messages(&self) -> bool {
-        self.keeps
+    /// Returns true if delivered messages stay in flight, which makes a no-op delivery unobservable.
+    pub(super) fn redelivers_messages(&self) -> bool {
+        self.redelivers
     }
 
-    /// What a choice does to the node that acts. `way` leads to `state`. `None` if it changes nothing but that a message has
-    /// arrived. That is most common, and needs no look at the step.
+    /// The effect of `choice` on the node that handles it. `path` is the path to `state`. Returns `None`
+    /// for a no-op, the most common case, which needs no access to `steps`.
     #[inline]
-    fn step(&mut self, state: &State, way: &[Choice], choice: Choice) -> Option<&Step> {
-        let key = state.key(choice);
-        let place = self.places.get(&key).copied();
-        let place = place.unwrap_or_else(|| self.try_out(key, state, way, choice));
-        self.steps.get(place as usize)
+    fn cached_step(&mut self, state: &State, path: &[Choice], choice: Choice) -> Option<&Step> {
+        let key = state.cache_key(choice);
+        let index = self.step_indexes.get(&key).copied();
+        let index = index.unwrap_or_else(|| self.execute_and_cache(key, state, path, choice));
+        self.steps.get(index as usize)
     }
 
-    /// Finds out what a choice does. Returns the place of the step, or [`NOWHERE`] if it does nothing.
+    /// Executes `choice` and caches the result. Returns its index, or [`NO_OP_INDEX`] for a no-op.
     #[cold]
-    fn try_out(&mut self, key: u64, state: &State, way: &[Choice], choice: Choice) -> u32 {
-        if self.steps.len() >= MOST || self.places.len() >= 4 * MOST {
+    fn execute_and_cache(&mut self, key: u64, state: &State, path: &[Choice], choice: Choice) -> u32 {
+        if self.steps.len() >= MAX_CACHED_STEPS || self.step_indexes.len() >= 4 * MAX_CACHED_STEPS {
             self.steps.clear();
-            self.places.clear();
-            self.crashes.clear();
+            self.step_indexes.clear();
+            self.crash_point_cache.clear();
         }
-        self.trial.repeat(way);
-        self.trial.expect_state(state);
-        let Some(step) = self.trial.step(choice) else { return NOWHERE };
-        let is_idle = step.node == state.nodes[state.actor(choice.happens).slot()]
+        self.cluster.replay(path);
+        self.cluster.expect_state(state);
+        let Some(step) = self.cluster.step(choice) else { return NO_OP_INDEX };
+        let is_no_op = step.node == state.nodes[state.actor(choice.happens).slot()]
             && step.shared == state.shared
             && step.sent.is_empty()
-            && !passes_time(choice, &step);
-        let place = if is_idle { NOWHERE } else { self.steps.len() as u32 };
-        if place != NOWHERE {
+            && !advances_clocks(choice, &step);
+        let index = if is_no_op { NO_OP_INDEX } else { self.steps.len() as u32 };
+        if index != NO_OP_INDEX {
             self.steps.push(step);
         }
-        self.places.insert(key, place);
-        place
+        self.step_indexes.insert(key, index);
+        index
     }
 
-    /// Makes a choice, and adds what happens to `way`. Returns true if anything has changed but that a message has arrived:
-    /// every message may also arrive never.
-    pub(super) fn follow(
+    /// Applies `choice` and appends the resulting events to `path`. Returns true if the state changed.
+    /// Merely consuming a message does not count, because any message may also be lost.
+    pub(super) fn advance(
         &mut self,
         state: &mut State,
-        way: &mut Vec<Choice>,
+        path: &mut Vec<Choice>,
         choice: Choice,
-        grain: Grain,
+        granularity: Granularity,
     ) -> bool {
-        let old = state.flying.len();
+        let old_len = state.in_flight.len();
         let actor = state.actor(choice.happens);
-        let changes = self.make(state, way, choice);
-        if changes && grain == Grain::Changes {
-            self.let_answer(state, way, |number, flying: &Flying| number >= old || flying.to == actor);
+        let changed = self.apply_choice(state, path, choice);
+        if changed && granularity == Granularity::Changes {
+            self.deliver_reply_only_messages(state, path, |index, message: &InFlight| {
+                index >= old_len || message.to == actor
+            });
         }
-        changes
+        changed
     }
 
-    /// Returns true if a choice changes nothing but that a message has arrived.
-    pub(super) fn is_idle(&mut self, state: &State, way: &[Choice], choice: Choice) -> bool {
-        self.step(state, way, choice).is_none()
+    /// Returns true if `choice` has no effect other than consuming a message.
+    pub(super) fn is_no_op(&mut self, state: &State, path: &[Choice], choice: Choice) -> bool {
+        self.cached_step(state, path, choice).is_none()
     }
 
-    fn make(&mut self, state: &mut State, way: &mut Vec<Choice>, choice: Choice) -> bool {
-        let keeps = self.keeps;
-        let Some(step) = self.step(state, way, choice) else { return false };
-        way.push(choice);
+    fn apply_choice(&mut self, state: &mut State, path: &mut Vec<Choice>, choice: Choice) -> bool {
+        let redelivers = self.redelivers;
+        let Some(step) = self.cached_step(state, path, choice) else { return false };
+        path.push(choice);
         let actor = state.actor(choice.happens);
-        state.alike &= !actor.bit();
+        state.symmetric_nodes &= !actor.bit();
         let node = actor.slot();
-        let mut changes =
-            state.nodes[node] != step.node || state.shared != step.shared || passes_time(choice, step);
+        let mut changed =
+            state.nodes[node] != step.node || state.shared != step.shared || advances_clocks(choice, step);
         (state.nodes[node], state.shared) = (step.node, step.shared);
-        state.left.take(choice);
-        if let Happens::Arrives(number) = choice.happens
-            && !keeps
+        state.remaining.consume(choice);
+        if let ExploreEvent::Arrives(index) = choice.happens
+            && !redelivers
         {
-            state.flying.remove(usize::from(number));
+            state.in_flight.remove(usize::from(index));
         }
-        for flying in &step.sent {
-            if !keeps || !state.has(flying) {
-                state.flying.push(*flying);
-                changes = true;
+        for message in &step.sent {
+            if !redelivers || !state.contains_message(message) {
+                state.in_flight.push(*message);
+                changed = true;
             }
         }
-        state.learn(&step.facts) || changes
+        state.add_facts(&step.facts) || changed
     }
 
-    /// Lets those messages arrive that change no node and are answered. More messages on their way only make more possible.
-    /// `may` says which messages have to be looked at.
-    fn let_answer(&mut self, state: &mut State, way: &mut Vec<Choice>, may: impl Fn(usize, &Flying) -> bool) {
-        let mut number = 0;
-        while let Some(flying) = state.flying.get(number).copied().filter(|_| number <= usize::from(u8::MAX))
+    /// Delivers the messages that elicit a reply without changing their receiver. This is sound because
+    /// more messages in flight only enable more schedules. `is_candidate` selects the messages to consider.
+    fn deliver_reply_only_messages(
+        &mut self,
+        state: &mut State,
+        path: &mut Vec<Choice>,
+        is_candidate: impl Fn(usize, &InFlight) -> bool,
+    ) {
+        let mut index = 0;
+        while let Some(message) =
+            state.in_flight.get(index).copied().filter(|_| index <= usize::from(u8::MAX))
         {
-            let node = state.nodes[flying.to.slot()];
-            let choice = Choice { happens: Happens::Arrives(number as u8), crash_after: 0 };
+            let node = state.nodes[message.to.slot()];
+            let choice = Choice { happens: ExploreEvent::Arrives(index as u8), crash_after: 0 };
             if node.is_up
-                && may(number, &flying)
-                && let Some(step) = self.step(state, way, choice)
+                && is_candidate(index, &message)
+                && let Some(step) = self.cached_step(state, path, choice)
             {
-                let says_more = || step.sent.iter().any(|sent| !state.has(sent));
+                let sends_new_message = || step.sent.iter().any(|sent| !state.contains_message(sent));
                 let is_unchanged = step.node == node && step.shared == state.shared;
-                if is_unchanged && says_more() && step.facts.iter().all(|fact| state.knows(*fact)) {
-                    self.make(state, way, choice);
+                if is_unchanged && sends_new_message() && step.facts.iter().all(|fact| state.has_fact(*fact))
+                {
+                    self.apply_choice(state, path, choice);
                 }
             }
-            number += 1;
+            index += 1;
         }
     }
 
-    /// Calls `each` with an event, and with the same event and a crash of the node at every point in it that makes a
-    /// difference.
-    pub(super) fn with_crashes(
+    /// Calls `visit` with the event alone, then with the event and each distinct mid-step crash point.
+    pub(super) fn for_each_crash_variant(
         &mut self,
         state: &State,
-        way: &mut Vec<Choice>,
-        happens: Happens,
-        mut each: impl FnMut(&mut Self, &mut Vec<Choice>, Choice),
+        path: &mut Vec<Choice>,
+        event: ExploreEvent,
+        mut visit: impl FnMut(&mut Self, &mut Vec<Choice>, Choice),
     ) {
-        each(self, way, Choice { happens, crash_after: 0 });
-        if !state.may_crash_in(happens) {
+        visit(self, path, Choice { happens: event, crash_after: 0 });
+        if !state.may_crash_in(event) {
             return;
         }
-        let key = state.key(Choice { happens, crash_after: 0 });
-        let points = self.crashes.get(&key).cloned().unwrap_or_else(|| {
-            let points: Rc<[u8]> = self.crash_points(state, way, happens).into();
-            self.crashes.insert(key, Rc::clone(&points));
+        let key = state.cache_key(Choice { happens: event, crash_after: 0 });
+        let points = self.crash_point_cache.get(&key).cloned().unwrap_or_else(|| {
+            let points: Rc<[u8]> = self.crash_points(state, path, event).into();
+            self.crash_point_cache.insert(key, Rc::clone(&points));
             points
         });
-        points.iter().for_each(|&crash_after| each(self, way, Choice { happens, crash_after }));
+        points.iter().for_each(|&crash_after| visit(self, path, Choice { happens: event, crash_after }));
     }
 
-    /// After how many effects of a step a crash leaves something that no other crash leaves. If two leave the same disk, the
-    /// one that comes after more messages counts, because messages may also arrive never.
-    fn crash_points(&mut self, state: &State, way: &[Choice], happens: Happens) -> Vec<u8> {
-        let actor = state.actor(happens);
-        let mut step = |happens, crash_after| self.step(state, way, Choice { happens, crash_after }).cloned();
-        let (Some(idle), Some(last)) = (step(Happens::Crash(actor), 0), step(happens, LAST_EFFECT)) else {
+    /// The effect counts after which a crash has a distinct outcome. Of two crashes that leave the same
+    /// disk, only the one that sent more messages is kept, because any message may also be lost.
+    fn crash_points(&mut self, state: &State, path: &[Choice], event: ExploreEvent) -> Vec<u8> {
+        let actor = state.actor(event);
+        let mut step_for = |event, crash_after| {
+            self.cached_step(state, path, Choice { happens: event, crash_after }).cloned()
+        };
+        let (Some(crash_before), Some(full_step)) =
+            (step_for(ExploreEvent::Crash(actor), 0), step_for(event, LAST_EFFECT))
+        else {
             return Vec::new();
         };
-        let covers = |one: &Step, other: &Step| {
-            one.node == other.node
-                && one.shared == other.shared
-                && one.sent.starts_with(&other.sent)
-                && other.facts.iter().all(|fact| one.facts.contains(fact))
+        let subsumes = |step: &Step, other: &Step| {
+            step.node == other.node
+                && step.shared == other.shared
+                && step.sent.starts_with(&other.sent)
+                && other.facts.iter().all(|fact| step.facts.contains(fact))
         };
-        // A crash before the event covers nothing if the event lets time pass.
-        let is_timed = passes_time(Choice { happens, crash_after: 0 }, &last);
-        let (mut points, mut steps) = (Vec::new(), if is_timed { Vec::new() } else { vec![idle] });
+        // If the event advances the clocks, a crash before it subsumes no crash during it.
+        let is_timed = advances_clocks(Choice { happens: event, crash_after: 0 }, &full_step);
+        let (mut points, mut steps) = (Vec::new(), if is_timed { Vec::new() } else { vec![crash_before] });
         for crash_after in [LAST_EFFECT].into_iter().chain(1..LAST_EFFECT) {
-            let Some(step) = step(happens, crash_after) else { return points };
-            let is_last = crash_after != LAST_EFFECT && step == last;
-            if !steps.iter().any(|other| covers(other, &step)) {
+            let Some(step) = step_for(event, crash_after) else { return points };
+            let is_last = crash_after != LAST_EFFECT && step == full_step;
+            if !steps.iter().any(|other| subsumes(other, &step)) {
                 points.push(crash_after);
                 steps.push(step);
             }
@@ -218,23 +231,27 @@ impl<S: System> Known<S> {
                 return points;
             }
         }
-        self.trial.refuse(format!(
+        self.cluster.set_error(format!(
             "a step has {LAST_EFFECT} or more effects, too many to crash after each; use shorter logs, or \
              --crashes 0"
         ));
         points
     }
 
-    /// Judges a state in a real cluster, which goes the way there.
-    pub(super) fn judge(&mut self, state: &State, way: &[Choice]) -> Result<Option<Finding>, Unsupported> {
-        self.trial.repeat(way);
-        self.trial.expect_state(state);
-        self.trial.audit();
-        self.trial.check().map(|()| self.trial.violated().cloned())
+    /// Replays `path` in a real cluster and checks the resulting state for violations.
+    pub(super) fn check_state(
+        &mut self,
+        state: &State,
+        path: &[Choice],
+    ) -> Result<Option<Finding>, Unsupported> {
+        self.cluster.replay(path);
+        self.cluster.expect_state(state);
+        self.cluster.run_final_checks();
+        self.cluster.check_error().map(|()| self.cluster.violation().cloned())
     }
 }
 
 /// Returns true if a choice advances the clocks of a system that reads them.
-fn passes_time(choice: Choice, step: &Step) -> bool {
-    step.shared.reads_clock && model::time_before(choice.happens).is_some()
+fn advances_clocks(choice: Choice, step: &Step) -> bool {
+    step.shared.reads_clock && model::clock_advance_before(choice.happens).is_some()
 }

@@ -1,80 +1,88 @@
-//! Turns a schedule into a plan, with each choice as actions of the timeline.
+//! Converts a schedule to a plan, in which each choice becomes timeline actions.
 
-use crate::environment::flight::Envelope;
-use crate::explore::model::{CLIENT, MILLISECOND, WRITE, act, all_nodes, time_before};
-use crate::explore::trial::{Trial, effects_before_crash};
-use crate::explore::{About, Choice, Happens};
+use crate::environment::node_messages::Envelope;
+use crate::explore::model::{CLIENT, MILLISECOND, WRITE, action, all_nodes, clock_advance_before};
+use crate::explore::trial::{ReplayCluster, effects_before_crash};
+use crate::explore::{Choice, EventSubject, ExploreEvent};
 use crate::replica::System;
-use whitewater_scenario::plan::{Act, MessagePick, Messages, Plan, Target, Traffic};
+use whitewater_scenario::plan::{Action, MessageFilter, MessageSelector, Plan, Target, TrafficAction};
 
-/// A schedule as a scenario, in the surroundings of the explorer. The last event is not run, because it may
-/// hang an external program.
-pub(super) fn scenario<S: System>(trial: &mut Trial<S>, way: &[Choice], reads_clock: bool) -> Plan {
-    let mut plan = trial.plan().clone();
-    if way.is_empty() {
+/// Converts a schedule to a scenario with the explorer's environment. The last event is not
+/// executed, because it may hang an external program.
+pub(super) fn scenario<S: System>(
+    cluster: &mut ReplayCluster<S>,
+    path: &[Choice],
+    reads_clock: bool,
+) -> Plan {
+    let mut plan = cluster.plan().clone();
+    if path.is_empty() {
         return plan;
     }
-    let message = |before: usize| {
-        trial.repeat(&way[..before]);
-        trial.message(way[before].happens)
+    let message_at = |position: usize| {
+        cluster.replay(&path[..position]);
+        cluster.message_fingerprint(path[position].happens)
     };
-    let messages: Vec<Option<u64>> = (0..way.len()).map(message).collect();
+    let messages: Vec<Option<u64>> = (0..path.len()).map(message_at).collect();
     // In a scenario, a message that is delivered does not stay in flight.
-    let keeps = std::mem::replace(&mut trial.keeps, false);
-    trial.begin();
-    for (time, (choice, message)) in (1..).zip(way.iter().zip(&messages)) {
+    let redelivers = std::mem::replace(&mut cluster.redelivers, false);
+    cluster.restart();
+    for (time, (choice, message)) in (1..).zip(path.iter().zip(&messages)) {
         let later = &messages[time as usize..];
-        let happens = message.map_or(choice.happens, |print| trial.arrival(print, later.contains(message)));
-        let choice = Choice { happens, ..*choice };
-        let jump = time_before(happens).filter(|_| reads_clock);
-        let jump = jump.map(|by| Act::Jump(Target::Nodes(all_nodes(&plan)), by));
-        let acts = jump.into_iter().chain(told(trial, choice));
-        plan.timeline.extend(acts.map(|what| act(time * MILLISECOND, what)));
+        let event =
+            message.map_or(choice.happens, |hash| cluster.delivery_event(hash, later.contains(message)));
+        let choice = Choice { happens: event, ..*choice };
+        let jump = clock_advance_before(event).filter(|_| reads_clock);
+        let jump = jump.map(|delta| Action::Jump(Target::Nodes(all_nodes(&plan)), delta));
+        let actions = jump.into_iter().chain(actions_for(cluster, choice));
+        plan.timeline.extend(actions.map(|scripted_action| action(time * MILLISECOND, scripted_action)));
         plan.run_for = (time + 1) * MILLISECOND;
         if !later.is_empty() {
-            trial.step(choice);
+            cluster.step(choice);
         }
     }
-    trial.keeps = keeps;
-    trial.begin();
+    cluster.redelivers = redelivers;
+    cluster.restart();
     plan
 }
 
-/// A choice that is about to be made, as acts.
-fn told<S: System>(trial: &Trial<S>, Choice { happens, crash_after }: Choice) -> Vec<Act> {
-    let (messages, node) = match happens.about() {
-        About::Node(node) => (Messages::default(), node),
-        About::Message(number) => {
-            let all = trial.envelopes();
-            let Some(envelope) = all.get(number) else { return Vec::new() };
-            (named(&all, number), envelope.to)
+/// The timeline actions that reproduce a choice in the cluster's current state.
+fn actions_for<S: System>(
+    cluster: &ReplayCluster<S>,
+    Choice { happens: event, crash_after }: Choice,
+) -> Vec<Action> {
+    let (messages, node) = match event.subject() {
+        EventSubject::Node(node) => (MessageSelector::default(), node),
+        EventSubject::Message(index) => {
+            let envelopes = cluster.envelopes();
+            let Some(envelope) = envelopes.get(index) else { return Vec::new() };
+            (select_message(&envelopes, index), envelope.to)
         }
     };
     let target = Target::node(node);
-    let event = match happens {
-        Happens::Timeout(_) => Act::Timeout(target),
-        Happens::Heartbeat(_) => Act::Traffic(Traffic::Heartbeat(target)),
-        Happens::Request(_) => Act::Ask(target, CLIENT, WRITE),
-        Happens::Arrives(_) => Act::Traffic(Traffic::Deliver(messages)),
-        Happens::CopyArrives(_) => Act::Traffic(Traffic::DeliverCopy(messages)),
-        Happens::Crash(_) => Act::Crash(target),
-        Happens::Restart(_) => Act::Restart(target),
+    let action = match event {
+        ExploreEvent::Timeout(_) => Action::Timeout(target),
+        ExploreEvent::Heartbeat(_) => Action::Traffic(TrafficAction::Heartbeat(target)),
+        ExploreEvent::Request(_) => Action::Ask(target, CLIENT, WRITE),
+        ExploreEvent::Arrives(_) => Action::Traffic(TrafficAction::Deliver(messages)),
+        ExploreEvent::CopyArrives(_) => Action::Traffic(TrafficAction::DeliverCopy(messages)),
+        ExploreEvent::Crash(_) => Action::Crash(target),
+        ExploreEvent::Restart(_) => Action::Restart(target),
     };
-    let crash = effects_before_crash(crash_after).map(|effects| Act::CrashAfterEffects(target, effects));
-    crash.into_iter().chain([event]).collect()
+    let crash = effects_before_crash(crash_after).map(|effects| Action::CrashAfterEffects(target, effects));
+    crash.into_iter().chain([action]).collect()
 }
 
-/// The message with this number, by its kind, ends and term. Its place among those that match is given only if there are
-/// several.
-fn named(all: &[Envelope], number: usize) -> Messages {
-    let Envelope { brief, from, to, .. } = all[number];
-    let is_alike = |other: &&Envelope| {
+/// A selector for the message at index `index`, by kind, sender, receiver and term. It includes an
+/// ordinal only if several messages match.
+fn select_message(envelopes: &[Envelope], index: usize) -> MessageSelector {
+    let Envelope { info, from, to, .. } = envelopes[index];
+    let is_match = |other: &&Envelope| {
         // Term 0 cannot be selected, so such a message is counted among those of all terms.
-        (other.brief.kind, other.from, other.to) == (brief.kind, from, to)
-            && (brief.term == 0 || other.brief.term == brief.term)
+        (other.info.kind, other.from, other.to) == (info.kind, from, to)
+            && (info.term == 0 || other.info.term == info.term)
     };
-    let before = all[..number].iter().filter(is_alike).count();
-    let nth = (all.iter().filter(is_alike).count() > 1).then_some(before as u32 + 1);
-    let term = Some(brief.term).filter(|term| *term > 0);
-    Messages::from(MessagePick { kind: Some(brief.kind), from: from.bit(), to: to.bit(), term, nth })
+    let earlier_matches = envelopes[..index].iter().filter(is_match).count();
+    let nth = (envelopes.iter().filter(is_match).count() > 1).then_some(earlier_matches as u32 + 1);
+    let term = Some(info.term).filter(|term| *term > 0);
+    MessageSelector::from(MessageFilter { kind: Some(info.kind), from: from.bit(), to: to.bit(), term, nth })
 }

@@ -1,62 +1,70 @@
-//! Interceptions: they drop, hold, delay or duplicate exactly the messages that a scenario picks.
+//! Interceptions drop, hold, delay or duplicate exactly the messages that a scenario selects.
 //!
-//! An act puts an interception in force, and from then on it applies to every message that is sent. It picks messages
-//! by kind, sender, receiver and term, and takes all of these, only the n-th, or all from the n-th on. If several interceptions pick
-//! the same message, each of them has its effect: the message is dropped if any of them drops it, and a held message is
-//! released when the last interception that holds it has ended. A clog also holds messages that arrive while it is in
-//! force. Interceptions do not change the fates of other messages, because each fate is drawn at an address of its own.
+//! An action activates an interception, which then applies to every message sent. It selects
+//! messages by kind, sender, receiver and term, and affects all matches, only the n-th, or all from
+//! the n-th on. Overlapping interceptions all take effect: a message is dropped if any of them
+//! drops it, and a held message is released when its last holder ends. A clog also holds messages
+//! that were already in flight. Interceptions never affect other messages, because each message's
+//! outcome comes from an independent random draw.
 
 use crate::net::stragglers::Stragglers;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{Interference, MessagePick};
+use whitewater_scenario::plan::{Interference, MessageFilter};
 
-/// One interception in force.
+/// An active interception.
 #[derive(Clone, Copy, Debug)]
 struct Interception {
     id: u32,
-    pick: MessagePick,
+    selector: MessageFilter,
     interference: Interference,
-    /// Whether it also takes all messages after the n-th.
-    goes_on: bool,
+    /// Whether it also applies to all matches after the n-th.
+    includes_later: bool,
     /// How many messages have matched so far.
-    matched: u32,
-    /// For each sender, the receivers of the messages that it has taken.
-    taken: [u64; NodeId::MAX],
+    match_count: u32,
+    /// For each sender, a bitmask of the receivers whose messages it has intercepted.
+    intercepted_links: [u64; NodeId::MAX],
 }
 
 /// Decides which interceptions count as blocking a link.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Blocking {
-    /// Delays count if they add up to this much in a round trip.
-    pub round_trip: Nanos,
+pub(crate) struct BlockingCriteria {
+    /// Delays block a link if they add up to at least this much per round trip.
+    pub max_round_trip: Nanos,
     /// Whether interceptions of votes count. Replication needs no votes.
-    pub votes: bool,
-    /// Whether interceptions of messages that every Raft needs count before they have taken one.
+    pub include_votes: bool,
+    /// Whether interceptions of core Raft messages count even before they have matched one.
     pub predicted: bool,
 }
 
 impl Interception {
-    fn new(id: u32, pick: MessagePick, interference: Interference, goes_on: bool) -> Self {
-        Self { id, pick, interference, goes_on, matched: 0, taken: [0; NodeId::MAX] }
+    fn new(id: u32, selector: MessageFilter, interference: Interference, includes_later: bool) -> Self {
+        Self {
+            id,
+            selector,
+            interference,
+            includes_later,
+            match_count: 0,
+            intercepted_links: [0; NodeId::MAX],
+        }
     }
 
-    /// Returns true if it takes all further messages of its kind on a link.
+    /// Returns true if it intercepts all future messages of its kind on this link.
     fn covers(&self, from: NodeId, to: NodeId) -> bool {
-        let is_between = self.pick.from & from.bit() != 0 && self.pick.to & to.bit() != 0;
-        is_between && self.pick.term.is_none() && self.takes_the_rest()
+        let is_between = self.selector.from & from.bit() != 0 && self.selector.to & to.bit() != 0;
+        is_between && self.selector.term.is_none() && self.applies_to_all_future()
     }
 
     /// Returns true if it covers a link, and the system uses its kind of message there. Any other leader
     /// would need votes and entries too, so one such message is evidence for all links.
-    fn affects(&self, from: NodeId, to: NodeId, blocking: Blocking) -> bool {
-        let is_used = || blocking.predicted || self.taken.iter().any(|receivers| *receivers != 0);
+    fn affects(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
+        let is_used = || criteria.predicted || self.intercepted_links.iter().any(|receivers| *receivers != 0);
         self.covers(from, to)
-            && match self.pick.kind {
+            && match self.selector.kind {
                 None => true,
-                Some(Kind::RequestVote | Kind::RequestVoteReply) => blocking.votes && is_used(),
+                Some(Kind::RequestVote | Kind::RequestVoteReply) => criteria.include_votes && is_used(),
                 Some(Kind::AppendEntries | Kind::AppendEntriesReply) => is_used(),
-                Some(_) => self.taken[from.slot()] & to.bit() != 0,
+                Some(_) => self.intercepted_links[from.slot()] & to.bit() != 0,
             }
     }
 
@@ -64,18 +72,20 @@ impl Interception {
         matches!(self.interference, Interference::Drop | Interference::Hold)
     }
 
-    /// Returns true if it takes the message that has matched last.
-    fn takes_last(&self) -> bool {
-        self.pick.nth.is_none_or(|nth| self.matched == nth || self.goes_on && self.matched > nth)
+    /// Returns true if it applies to the most recent matching message.
+    fn applies_to_last_match(&self) -> bool {
+        self.selector
+            .nth
+            .is_none_or(|nth| self.match_count == nth || self.includes_later && self.match_count > nth)
     }
 
-    /// Returns true if it takes all messages that match from now on.
-    fn takes_the_rest(&self) -> bool {
-        self.pick.nth.is_none_or(|nth| self.goes_on && nth <= self.matched.saturating_add(1))
+    /// Returns true if it applies to all future matching messages.
+    fn applies_to_all_future(&self) -> bool {
+        self.selector.nth.is_none_or(|nth| self.includes_later && nth <= self.match_count.saturating_add(1))
     }
 }
 
-/// One clog in force. It holds every message from the nodes `from` to the nodes `to`.
+/// An active clog. It holds every message from the nodes in `from` to the nodes in `to`.
 #[derive(Clone, Copy, Debug)]
 struct Clog {
     id: u32,
@@ -89,23 +99,21 @@ impl Clog {
     }
 }
 
-/// What the interceptions do to a message that is sent.
+/// The combined effect of all interceptions on one message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Judgement {
-    /// It is dropped.
+pub(crate) struct InterceptEffect {
     pub dropped: bool,
-    /// It is held.
     pub held: bool,
-    /// It travels this long, instead of the drawn time.
-    pub takes: Option<Nanos>,
-    /// A second copy of it travels this long.
-    pub copy: Option<Nanos>,
+    /// Overrides the randomly drawn delay.
+    pub delay: Option<Nanos>,
+    /// If set, a duplicate arrives after this delay.
+    pub duplicate_delay: Option<Nanos>,
 }
 
 /// A message that is held.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Held {
-    by: Vec<u32>,
+pub(crate) struct HeldMessage {
+    holder_ids: Vec<u32>,
     /// The slot of the message.
     pub slot: u32,
     /// How long it travels after its release, in nanoseconds.
@@ -115,98 +123,99 @@ pub(crate) struct Held {
 /// All interceptions of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Interceptor {
-    inforce: Vec<Interception>,
+    active: Vec<Interception>,
     clogs: Vec<Clog>,
     pub stragglers: Stragglers,
-    /// The clogs and interceptions that hold the message that was judged last.
+    /// The IDs of the clogs and interceptions that hold the most recently intercepted message.
     holders: Vec<u32>,
-    held: Vec<Held>,
-    /// Set when an interception takes its first message on a link, which may make that link count as blocked.
-    pub has_news: bool,
+    held: Vec<HeldMessage>,
+    /// Set when a link's first message is intercepted, which may make that link count as blocked.
+    pub links_changed: bool,
 }
 
 impl Interceptor {
     /// Removes everything, for another run.
     pub(crate) fn reset(&mut self) {
-        self.inforce.clear();
+        self.active.clear();
         self.clogs.clear();
         self.stragglers.reset();
         self.held.clear();
-        self.has_news = false;
+        self.links_changed = false;
     }
 
-    /// Puts an interception in force.
-    pub(crate) fn begin(&mut self, id: u32, pick: MessagePick, interference: Interference) {
-        self.inforce.push(Interception::new(id, pick, interference, false));
+    /// Activates an interception.
+    pub(crate) fn begin(&mut self, id: u32, selector: MessageFilter, interference: Interference) {
+        self.active.push(Interception::new(id, selector, interference, false));
     }
 
-    /// Puts an interception in force that takes the n-th message and all after it.
-    pub(crate) fn begin_and_go_on(&mut self, id: u32, pick: MessagePick, interference: Interference) {
-        self.inforce.push(Interception::new(id, pick, interference, true));
+    /// Activates an interception that applies to the n-th match and all later ones.
+    pub(crate) fn begin_from_nth(&mut self, id: u32, selector: MessageFilter, interference: Interference) {
+        self.active.push(Interception::new(id, selector, interference, true));
     }
 
-    /// Holds messages from the nodes `from` to the nodes `to`, including those that are already on their way.
+    /// Holds messages from the nodes in `from` to those in `to`, including ones already in flight.
     pub(crate) fn clog(&mut self, id: u32, from: u64, to: u64) {
         self.clogs.push(Clog { id, from, to });
     }
 
-    /// Returns true if no clog is in force.
-    pub(crate) fn is_clear(&self) -> bool {
+    pub(crate) fn has_no_clogs(&self) -> bool {
         self.clogs.is_empty()
     }
 
-    /// Returns true if no interception and no clog is in force.
+    /// Returns true if no interception or clog is active.
     pub(crate) fn is_idle(&self) -> bool {
-        self.inforce.is_empty() && self.clogs.is_empty()
+        self.active.is_empty() && self.clogs.is_empty()
     }
 
-    /// Returns true if messages can be sent without calling [`Self::judge`].
+    /// Returns true if messages can be sent without calling [`Self::intercept`].
     pub(crate) fn can_be_skipped(&self) -> bool {
         self.is_idle() && !self.stragglers.enabled
     }
 
-    /// Decides what happens to a message that is sent.
-    pub(crate) fn judge(&mut self, from: NodeId, to: NodeId, brief: &MessageInfo) -> Judgement {
-        let mut judgement = Judgement { held: self.is_clogged(from, to), ..Judgement::default() };
-        for interception in self.inforce.iter_mut().filter(|one| one.pick.matches(from, to, brief)) {
-            interception.matched += 1;
-            if !interception.takes_last() {
+    /// Applies all active interceptions to an outgoing message and returns their combined effect.
+    pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> InterceptEffect {
+        let mut effect = InterceptEffect { held: self.is_clogged(from, to), ..InterceptEffect::default() };
+        for interception in self.active.iter_mut().filter(|rule| rule.selector.matches(from, to, info)) {
+            interception.match_count += 1;
+            if !interception.applies_to_last_match() {
                 continue;
             }
-            self.has_news |= interception.taken[from.slot()] & to.bit() == 0;
-            interception.taken[from.slot()] |= to.bit();
+            self.links_changed |= interception.intercepted_links[from.slot()] & to.bit() == 0;
+            interception.intercepted_links[from.slot()] |= to.bit();
             match interception.interference {
-                Interference::Drop => judgement.dropped = true,
+                Interference::Drop => effect.dropped = true,
                 Interference::Hold => {
-                    judgement.held = true;
+                    effect.held = true;
                     self.holders.push(interception.id);
                 }
-                Interference::Delay(takes) => _ = judgement.takes.get_or_insert(takes),
-                Interference::Duplicate(takes) => _ = judgement.copy.get_or_insert(takes),
+                Interference::Delay(delay) => _ = effect.delay.get_or_insert(delay),
+                Interference::Duplicate(delay) => _ = effect.duplicate_delay.get_or_insert(delay),
             }
         }
-        self.stragglers.record(brief.kind);
-        for how in self.stragglers.active.iter_mut().filter_map(|one| one.judge(from, to, brief)) {
-            judgement.dropped |= how == Interference::Drop;
-            if let Interference::Delay(takes) = how {
-                self.has_news = true;
-                judgement.takes.get_or_insert(takes);
+        self.stragglers.record(info.kind);
+        for interference in
+            self.stragglers.active.iter_mut().filter_map(|straggler| straggler.intercept(from, to, info))
+        {
+            effect.dropped |= interference == Interference::Drop;
+            if let Interference::Delay(delay) = interference {
+                self.links_changed = true;
+                effect.delay.get_or_insert(delay);
             }
         }
-        judgement
+        effect
     }
 
-    /// Holds the message in `slot`, which is about to arrive, if it meets a clog. Returns true if it does.
+    /// Holds the arriving message in `slot` if its link is clogged. Returns true if it was held.
     #[cold]
-    pub(crate) fn stops(&mut self, from: NodeId, to: NodeId, slot: u32) -> bool {
-        let stops = self.is_clogged(from, to);
-        if stops {
+    pub(crate) fn hold_if_clogged(&mut self, from: NodeId, to: NodeId, slot: u32) -> bool {
+        let clogged = self.is_clogged(from, to);
+        if clogged {
             self.hold(slot, 0);
         }
-        stops
+        clogged
     }
 
-    /// Returns true if there are clogs between two nodes. Notes them as the holders of the message that is judged.
+    /// Returns true if the link is clogged, and stores the IDs of its clogs in `holders`.
     fn is_clogged(&mut self, from: NodeId, to: NodeId) -> bool {
         self.holders.clear();
         self.holders.extend(self.clogs.iter().filter(|clog| clog.is_between(from, to)).map(|clog| clog.id));
@@ -215,88 +224,94 @@ impl Interceptor {
 
     /// Returns true if one node cannot rely on messages to another: all of them, or all of a kind that the
     /// system uses, are dropped, held or delayed for too long.
-    pub(crate) fn severs(&self, from: NodeId, to: NodeId, blocking: Blocking) -> bool {
+    pub(crate) fn severs(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
         self.blocks(from, to)
-            || self.inforce.iter().any(|one| one.withholds() && one.affects(from, to, blocking))
-            || self.stragglers.active.iter().any(|one| one.severs(from, to, blocking.votes))
-            || self.long_delay(from, to, blocking).is_some()
+            || self.active.iter().any(|rule| rule.withholds() && rule.affects(from, to, criteria))
+            || self
+                .stragglers
+                .active
+                .iter()
+                .any(|straggler| straggler.severs(from, to, criteria.include_votes))
+            || self.long_delay(from, to, criteria).is_some()
     }
 
     /// The delay of messages from one node to another, if it makes their round trip too long.
-    pub(crate) fn long_delay(&self, from: NodeId, to: NodeId, blocking: Blocking) -> Option<Nanos> {
+    pub(crate) fn long_delay(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> Option<Nanos> {
         let delay = |from, to| {
-            let delays = self.inforce.iter().filter_map(|one| match one.interference {
-                Interference::Delay(takes) => one.affects(from, to, blocking).then_some(takes),
+            let delays = self.active.iter().filter_map(|rule| match rule.interference {
+                Interference::Delay(delay) => rule.affects(from, to, criteria).then_some(delay),
                 Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
             });
             delays.max()
         };
-        delay(from, to).filter(|out| out.saturating_add(delay(to, from).unwrap_or(0)) >= blocking.round_trip)
+        delay(from, to).filter(|outbound| {
+            outbound.saturating_add(delay(to, from).unwrap_or(0)) >= criteria.max_round_trip
+        })
     }
 
-    /// Returns true if no message at all gets from one node to another.
+    /// Returns true if every message from `from` to `to` is dropped or held.
     pub(crate) fn blocks(&self, from: NodeId, to: NodeId) -> bool {
         self.clogs.iter().any(|clog| clog.is_between(from, to))
             || self
-                .inforce
+                .active
                 .iter()
-                .any(|one| one.withholds() && one.pick.kind.is_none() && one.covers(from, to))
+                .any(|rule| rule.withholds() && rule.selector.kind.is_none() && rule.covers(from, to))
     }
 
-    /// Holds the message that was judged last until everything that holds it has ended.
+    /// Holds the most recently intercepted message until all of its holders have ended.
     pub(crate) fn hold(&mut self, slot: u32, delay: Nanos) {
-        self.held.push(Held { by: self.holders.clone(), slot, delay });
+        self.held.push(HeldMessage { holder_ids: self.holders.clone(), slot, delay });
     }
 
-    /// Holds a message that has to wait for an earlier one, if that one is held. The same acts hold both then. Returns
-    /// true if it is so.
+    /// If an earlier message on the connection is held, holds this one under the same holders.
+    /// Returns true if it was held.
     pub(crate) fn hold_behind(&mut self, slot: u32, is_before: impl Fn(u32) -> bool) -> bool {
-        let earlier = self.held.iter().rfind(|held| is_before(held.slot)).map(|held| held.by.clone());
-        self.held.extend(earlier.map(|by| Held { by, slot, delay: 0 }));
+        let earlier = self.held.iter().rfind(|held| is_before(held.slot)).map(|held| held.holder_ids.clone());
+        self.held.extend(earlier.map(|holder_ids| HeldMessage { holder_ids, slot, delay: 0 }));
         self.held.last().is_some_and(|held| held.slot == slot)
     }
 
-    /// Lets go of the messages in these slots, whatever holds them. Returns how many were held.
-    pub(crate) fn let_out(&mut self, slots: &[u32]) -> usize {
+    /// Releases the messages in `slots`, regardless of their holders. Returns how many were held.
+    pub(crate) fn release_slots(&mut self, slots: &[u32]) -> usize {
         let before = self.held.len();
         self.held.retain(|held| !slots.contains(&held.slot));
         before - self.held.len()
     }
 
-    /// Lets go of all messages, and stays in force. Returns their slots, in the order in which they were held.
+    /// Releases all messages but keeps the interceptions active. Returns the slots in hold order.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u32> {
         self.held.drain(..).map(|held| held.slot)
     }
 
     /// The held messages.
-    pub(crate) fn held(&self) -> impl Iterator<Item = &Held> {
+    pub(crate) fn held(&self) -> impl Iterator<Item = &HeldMessage> {
         self.held.iter()
     }
 
     /// Ends the interception `id`. Returns the messages that are released, in the order in which they were held.
-    pub(crate) fn end(&mut self, id: u32) -> Vec<Held> {
-        self.end_those(|other| other == id)
+    pub(crate) fn end(&mut self, id: u32) -> Vec<HeldMessage> {
+        self.end_matching(|other| other == id)
     }
 
-    /// Ends all interceptions except these. Returns the messages that are released.
-    pub(crate) fn end_all_but(&mut self, standing: &[u32]) -> Vec<Held> {
-        self.end_those(|id| !standing.contains(&id))
+    /// Ends all interceptions except those in `permanent`. Returns the released messages.
+    pub(crate) fn end_all_but(&mut self, permanent: &[u32]) -> Vec<HeldMessage> {
+        self.end_matching(|id| !permanent.contains(&id))
     }
 
-    fn end_those(&mut self, ends: impl Fn(u32) -> bool) -> Vec<Held> {
-        self.inforce.retain(|one| !ends(one.id));
-        self.stragglers.active.retain(|one| !ends(one.id));
-        self.clogs.retain(|clog| !ends(clog.id));
-        self.held.iter_mut().for_each(|held| held.by.retain(|by| !ends(*by)));
+    fn end_matching(&mut self, should_end: impl Fn(u32) -> bool) -> Vec<HeldMessage> {
+        self.active.retain(|rule| !should_end(rule.id));
+        self.stragglers.active.retain(|straggler| !should_end(straggler.id));
+        self.clogs.retain(|clog| !should_end(clog.id));
+        self.held.iter_mut().for_each(|held| held.holder_ids.retain(|holder_ids| !should_end(*holder_ids)));
         let (released, held) =
-            std::mem::take(&mut self.held).into_iter().partition(|held| held.by.is_empty());
+            std::mem::take(&mut self.held).into_iter().partition(|held| held.holder_ids.is_empty());
         self.held = held;
         released
     }
 
-    /// Releases all held messages and ends everything that holds messages. Other interceptions stay in force.
-    pub(crate) fn release(&mut self) -> Vec<Held> {
-        self.inforce.retain(|one| one.interference != Interference::Hold);
+    /// Ends all holds and clogs and returns their messages. Other interceptions stay active.
+    pub(crate) fn release(&mut self) -> Vec<HeldMessage> {
+        self.active.retain(|rule| rule.interference != Interference::Hold);
         self.clogs.clear();
         std::mem::take(&mut self.held)
     }
@@ -306,47 +321,53 @@ impl Interceptor {
 mod tests {
     use super::*;
 
-    const ANY: MessagePick = MessagePick { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
-    const OBSERVED: Blocking = Blocking { round_trip: 100, votes: true, predicted: false };
+    const ANY: MessageFilter =
+        MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
+    const OBSERVED: BlockingCriteria =
+        BlockingCriteria { max_round_trip: 100, include_votes: true, predicted: false };
 
-    fn judge(interceptor: &mut Interceptor, from: u8, to: u8, kind: Kind, term: u64) -> Judgement {
-        interceptor.judge(NodeId(from), NodeId(to), &MessageInfo { kind, term, ..MessageInfo::default() })
+    fn intercept(interceptor: &mut Interceptor, from: u8, to: u8, kind: Kind, term: u64) -> InterceptEffect {
+        interceptor.intercept(NodeId(from), NodeId(to), &MessageInfo { kind, term, ..MessageInfo::default() })
     }
 
-    fn slots(released: Vec<Held>) -> Vec<u32> {
+    fn slots(released: Vec<HeldMessage>) -> Vec<u32> {
         released.iter().map(|held| held.slot).collect()
     }
 
     #[test]
-    fn every_part_of_a_pick_narrows_it() {
-        let picks = [
+    fn selector_filters_by_kind_sender_receiver_and_term() {
+        let cases = [
             (ANY, true),
-            (MessagePick { kind: Some(Kind::AppendEntries), ..ANY }, true),
-            (MessagePick { kind: Some(Kind::RequestVote), ..ANY }, false),
-            (MessagePick { from: 0b10, ..ANY }, true),
-            (MessagePick { from: 0b01, ..ANY }, false),
-            (MessagePick { to: 0b01, ..ANY }, true),
-            (MessagePick { to: 0b10, ..ANY }, false),
-            (MessagePick { term: Some(4), ..ANY }, true),
-            (MessagePick { term: Some(5), ..ANY }, false),
+            (MessageFilter { kind: Some(Kind::AppendEntries), ..ANY }, true),
+            (MessageFilter { kind: Some(Kind::RequestVote), ..ANY }, false),
+            (MessageFilter { from: 0b10, ..ANY }, true),
+            (MessageFilter { from: 0b01, ..ANY }, false),
+            (MessageFilter { to: 0b01, ..ANY }, true),
+            (MessageFilter { to: 0b10, ..ANY }, false),
+            (MessageFilter { term: Some(4), ..ANY }, true),
+            (MessageFilter { term: Some(5), ..ANY }, false),
         ];
-        for (pick, picked) in picks {
+        for (selector, expected) in cases {
             let mut interceptor = Interceptor::default();
-            interceptor.begin(1, pick, Interference::Drop);
-            assert_eq!(judge(&mut interceptor, 1, 0, Kind::AppendEntries, 4).dropped, picked, "{pick:?}");
+            interceptor.begin(1, selector, Interference::Drop);
+            assert_eq!(
+                intercept(&mut interceptor, 1, 0, Kind::AppendEntries, 4).dropped,
+                expected,
+                "{selector:?}"
+            );
         }
     }
 
     #[test]
-    fn a_server_whose_requests_for_votes_are_lost_can_follow() {
+    fn dropping_vote_requests_does_not_sever_replication() {
         let mut interceptor = Interceptor::default();
         interceptor.begin(
             1,
-            MessagePick { kind: Some(Kind::RequestVote), from: 0b1, ..ANY },
+            MessageFilter { kind: Some(Kind::RequestVote), from: 0b1, ..ANY },
             Interference::Drop,
         );
-        judge(&mut interceptor, 0, 1, Kind::RequestVote, 1);
-        let replication = Blocking { votes: false, ..OBSERVED };
+        intercept(&mut interceptor, 0, 1, Kind::RequestVote, 1);
+        let replication = BlockingCriteria { include_votes: false, ..OBSERVED };
         let severed = |from, to| {
             let (from, to) = (NodeId(from), NodeId(to));
             (interceptor.severs(from, to, OBSERVED), interceptor.severs(from, to, replication))
@@ -355,25 +376,25 @@ mod tests {
     }
 
     #[test]
-    fn the_nth_is_counted_among_those_that_match() {
+    fn nth_counts_only_matching_messages() {
         let mut interceptor = Interceptor::default();
         interceptor.begin(
             1,
-            MessagePick { kind: Some(Kind::RequestVote), nth: Some(2), ..ANY },
+            MessageFilter { kind: Some(Kind::RequestVote), nth: Some(2), ..ANY },
             Interference::Drop,
         );
         let kinds = [Kind::RequestVote, Kind::AppendEntries, Kind::RequestVote, Kind::RequestVote];
-        let dropped = kinds.map(|kind| judge(&mut interceptor, 0, 1, kind, 1).dropped);
+        let dropped = kinds.map(|kind| intercept(&mut interceptor, 0, 1, kind, 1).dropped);
         assert_eq!(dropped, [false, false, true, false]);
     }
 
     #[test]
-    fn all_from_the_nth_on_are_taken() {
-        let nth = |nth| MessagePick { nth: Some(nth), ..ANY };
+    fn begin_from_nth_drops_nth_and_all_later_messages() {
+        let nth = |nth| MessageFilter { nth: Some(nth), ..ANY };
         let mut interceptor = Interceptor::default();
-        interceptor.begin_and_go_on(1, nth(3), Interference::Drop);
+        interceptor.begin_from_nth(1, nth(3), Interference::Drop);
         let mut send = || {
-            let dropped = judge(&mut interceptor, 0, 1, Kind::AppendEntries, 1).dropped;
+            let dropped = intercept(&mut interceptor, 0, 1, Kind::AppendEntries, 1).dropped;
             (dropped, interceptor.blocks(NodeId(0), NodeId(1)))
         };
         assert_eq!([(); 4].map(|()| send()), [(false, false), (false, true), (true, true), (true, true)]);
@@ -381,56 +402,56 @@ mod tests {
     }
 
     #[test]
-    fn a_message_may_be_late_and_come_twice_at_once() {
-        let nth = |nth| MessagePick { nth: Some(nth), ..ANY };
+    fn delay_and_duplicate_can_apply_to_the_same_message() {
+        let nth = |nth| MessageFilter { nth: Some(nth), ..ANY };
         let mut interceptor = Interceptor::default();
         interceptor.begin(1, nth(2), Interference::Delay(7));
         interceptor.begin(2, nth(2), Interference::Duplicate(9));
         interceptor.begin(3, nth(3), Interference::Duplicate(5));
-        let judged = [(); 4].map(|()| judge(&mut interceptor, 0, 1, Kind::AppendEntries, 0));
-        let times = judged.map(|judgement| (judgement.takes, judgement.copy));
+        let effects = [(); 4].map(|()| intercept(&mut interceptor, 0, 1, Kind::AppendEntries, 0));
+        let times = effects.map(|effect| (effect.delay, effect.duplicate_delay));
         assert_eq!(times, [(None, None), (Some(7), Some(9)), (None, Some(5)), (None, None)]);
         assert!(!interceptor.severs(NodeId(0), NodeId(1), OBSERVED), "what is late still comes");
     }
 
     #[test]
-    fn each_interception_does_what_it_is_there_for_whichever_came_first() {
+    fn overlapping_interceptions_all_take_effect() {
         let mut interceptor = Interceptor::default();
         interceptor.begin(1, ANY, Interference::Delay(7));
         interceptor.begin(2, ANY, Interference::Hold);
         interceptor.begin(3, ANY, Interference::Hold);
-        let judged = judge(&mut interceptor, 0, 1, Kind::Other, 0);
-        assert_eq!(judged, Judgement { held: true, takes: Some(7), ..Judgement::default() });
+        let effects = intercept(&mut interceptor, 0, 1, Kind::Other, 0);
+        assert_eq!(effects, InterceptEffect { held: true, delay: Some(7), ..InterceptEffect::default() });
         interceptor.hold(10, 7);
         assert_eq!(interceptor.end(2), [], "the other still holds it");
         assert_eq!(slots(interceptor.end(3)), [10]);
         interceptor.begin(4, ANY, Interference::Drop);
-        assert!(judge(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "and it was delayed, too");
+        assert!(intercept(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "and it was delayed, too");
     }
 
     #[test]
-    fn a_clog_holds_what_arrives_and_a_hold_does_not() {
+    fn clog_holds_in_flight_messages_but_hold_does_not() {
         let mut interceptor = Interceptor::default();
         interceptor.begin(1, ANY, Interference::Hold);
         interceptor.clog(2, u64::MAX, 0b10);
-        let mut stops = |from, to, slot| interceptor.stops(NodeId(from), NodeId(to), slot);
-        assert_eq!((stops(1, 0, 10), stops(0, 1, 11)), (false, true));
+        let mut is_held = |from, to, slot| interceptor.hold_if_clogged(NodeId(from), NodeId(to), slot);
+        assert_eq!((is_held(1, 0, 10), is_held(0, 1, 11)), (false, true));
         assert_eq!(slots(interceptor.end(2)), [11]);
     }
 
     #[test]
-    fn what_is_held_is_released_by_its_own_end_or_all_at_once() {
+    fn held_messages_are_released_by_end_or_release() {
         let mut interceptor = Interceptor::default();
         for (id, slot) in [(1, 10), (3, 11)] {
-            interceptor.begin(id, MessagePick { term: Some(id.into()), ..ANY }, Interference::Hold);
-            assert!(judge(&mut interceptor, 0, 1, Kind::Other, id.into()).held);
+            interceptor.begin(id, MessageFilter { term: Some(id.into()), ..ANY }, Interference::Hold);
+            assert!(intercept(&mut interceptor, 0, 1, Kind::Other, id.into()).held);
             interceptor.hold(slot, 5);
         }
         assert_eq!(slots(interceptor.end(1)), [10]);
         assert_eq!(slots(interceptor.release()), [11]);
         interceptor.begin(2, ANY, Interference::Drop);
         assert_eq!(interceptor.release(), []);
-        assert!(judge(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "drops stay in force");
+        assert!(intercept(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "drops stay in force");
         assert!(interceptor.end_all_but(&[]).is_empty() && interceptor.is_idle());
     }
 }

@@ -1,9 +1,9 @@
 //! The contents of messages, in the types of the system under test.
 //!
-//! The environment moves envelopes and knows only a brief of each message. The message itself is stored here, under the
-//! slot of its envelope, in memory that is reused.
+//! The environment moves envelopes and knows only each message's `MessageInfo`. The message itself
+//! is stored here, under its envelope's slot, in reusable memory.
 
-/// The messages of one system that are on their way.
+/// The payloads of one system's messages in flight.
 #[derive(Debug, Default)]
 pub(crate) struct Payloads<M> {
     /// The messages by slot. A message stays after delivery so that its memory is reused. `None` while its receiver
@@ -12,25 +12,25 @@ pub(crate) struct Payloads<M> {
 }
 
 impl<M: Clone + Default> Payloads<M> {
-    /// Writes a message that was sent into its slot, and copies it into the slot of its second copy, if there is one.
+    /// Writes a sent message into its slot, and into its duplicate's slot if it has one.
     #[inline(always)]
-    pub(crate) fn load(&mut self, sent: Sent, write: impl FnOnce(&mut M)) {
-        write(self.room(sent.slot));
-        self.double(sent);
+    pub(crate) fn store(&mut self, sent: SentSlots, write: impl FnOnce(&mut M)) {
+        write(self.slot_mut(sent.slot));
+        self.store_duplicate(sent);
     }
 
-    /// Copies a stored message into the slot of its second copy, if there is one.
+    /// Copies a stored message into its duplicate's slot, if it has one.
     #[inline]
-    pub(crate) fn double(&mut self, Sent { slot, copy }: Sent) {
-        if let Some(copy) = copy {
-            self.copy(slot, copy);
+    pub(crate) fn store_duplicate(&mut self, SentSlots { slot, duplicate }: SentSlots) {
+        if let Some(duplicate) = duplicate {
+            self.copy(slot, duplicate);
         }
     }
 
     #[inline(never)]
     fn copy(&mut self, slot: u32, copy: u32) {
         if let Some(message) = self.take(slot) {
-            self.room(copy).clone_from(&message);
+            self.slot_mut(copy).clone_from(&message);
             self.put_back(slot, message);
         }
     }
@@ -53,7 +53,7 @@ impl<M: Clone + Default> Payloads<M> {
     }
 
     #[inline]
-    fn room(&mut self, slot: u32) -> &mut M {
+    fn slot_mut(&mut self, slot: u32) -> &mut M {
         if slot as usize >= self.messages.len() {
             self.grow(slot);
         }
@@ -66,11 +66,11 @@ impl<M: Clone + Default> Payloads<M> {
     }
 }
 
-/// The slots of a message that was sent: the slot of its envelope, and that of its second copy, if there is one.
+/// The envelope slots of a sent message and of its duplicate, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sent {
+pub(crate) struct SentSlots {
     pub slot: u32,
-    pub copy: Option<u32>,
+    pub duplicate: Option<u32>,
 }
 
 #[cfg(test)]
@@ -78,10 +78,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_and_its_copy_say_the_same() {
+    fn duplicate_has_the_same_payload_as_the_original() {
         let mut payloads = Payloads::<Vec<u8>>::default();
-        payloads.load(Sent { slot: 3, copy: Some(1) }, |room| *room = vec![1, 2]);
-        payloads.load(Sent { slot: 0, copy: None }, |room| room.push(7));
+        payloads.store(SentSlots { slot: 3, duplicate: Some(1) }, |message| *message = vec![1, 2]);
+        payloads.store(SentSlots { slot: 0, duplicate: None }, |message| message.push(7));
         let read = |payloads: &mut Payloads<Vec<u8>>, slot| payloads.take(slot).map(|message| *message);
         assert_eq!(read(&mut payloads, 3), Some(vec![1, 2]));
         assert_eq!(read(&mut payloads, 1), Some(vec![1, 2]));

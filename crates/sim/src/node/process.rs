@@ -1,24 +1,24 @@
-//! A process: the part of a node that is neither its replica nor its state machine. It has an inbox, timers, a clock
-//! and a disk, and knows whether it runs and what it waits for.
+//! A node's process: everything but its replica and state machine. It has an inbox, timers, a clock
+//! and a disk, and tracks whether the node is running, paused or blocked on a sync.
 
 use crate::clients::Request;
-use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Transferred};
+use crate::contract_types::{HardState, NotLeader, Snapshot, StateName, TimerId, Transferred};
 use crate::node::clock::Clock;
 use crate::node::disk::Disk;
-use crate::node::disk::metadata::Update;
+use crate::node::disk::metadata::MetadataUpdate;
 use crate::queue::fifo::Fifo;
 use whitewater_check::checks::TransferClaim;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::chance::{Key, Keys, Purpose, between};
+use whitewater_scenario::draws::{Key, Keys, Purpose, between};
 use whitewater_scenario::plan::Timing;
 
 /// An event that waits in an inbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Input {
-    /// A timer that was due at this time. It does not count if it was set again or cancelled since.
-    Timer(Alarm, Nanos),
+    /// A timer that expired at this time. Ignored if it has since been reset or cancelled.
+    Timer(TimerId, Nanos),
     /// The message in this slot.
     Message(u32),
     /// A client's request.
@@ -27,25 +27,25 @@ pub(crate) enum Input {
     Durable(u64, u32),
     /// A write or a sync has failed.
     DiskFailed,
-    /// A connection to this node is back.
+    /// The connection to this peer has been re-established.
     Connected(NodeId),
-    /// An administrator asks for a transfer of leadership to this node.
+    /// An admin request to transfer leadership to this node.
     Transfer(NodeId),
-    /// An administrator asks for the members that this command stands for.
+    /// An admin request to change to the membership encoded in this command.
     Change(Command),
-    /// An administrator asks for a snapshot.
+    /// An admin request to take a snapshot.
     Snapshot,
 }
 
-/// An effect that waits for a sync earlier in the same step.
+/// An effect deferred until a blocking sync earlier in the same step finishes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum DeferredEffect {
     /// A write. It has its own copy of the entries, because the replica may have changed its log since.
-    Write(Box<LateWrite>),
-    /// The state of the state machine is captured under this name.
+    Write(Box<DeferredWrite>),
+    /// Captures the state machine's state under this handle.
     Capture(StateName),
     /// A write with a snapshot.
-    WriteSnapshot(Box<(Snapshot, LateWrite)>),
+    WriteSnapshot(Box<(Snapshot, DeferredWrite)>),
     /// The state machine is restored from a snapshot.
     Restore(Snapshot),
     /// A sync that blocks the process.
@@ -57,14 +57,14 @@ pub(crate) enum Effect {
     /// The election timer is set.
     ElectionTimer,
     /// A timer other than the election timer is set.
-    Timer(Alarm, Nanos),
+    Timer(TimerId, Nanos),
     /// A timer is cancelled.
-    Cancel(Alarm),
-    /// These metadata changes join the next record.
-    Stage(Box<Update>),
+    Cancel(TimerId),
+    /// Stages these metadata changes for the next record.
+    Stage(Box<MetadataUpdate>),
     /// A command is applied.
     Apply(Index, Option<Command>),
-    /// A command is applied, even if its session says that it took effect before.
+    /// Applies a command without session deduplication.
     ApplyAlways(Index, Command),
     /// A client is answered.
     Reply(Command, Index),
@@ -74,54 +74,54 @@ pub(crate) enum Effect {
     Refuse(Command, NotLeader),
     /// The outcome of a transfer of leadership is reported.
     Transferred(NodeId, Transferred, TransferClaim),
-    /// The outcome of a change of members is reported: the new ones, or none if the node refuses.
+    /// Reports the result of a membership change: the new membership, or `None` if rejected.
     Changed(Option<Membership>),
     /// The process stops.
     Halt,
 }
 
-/// The contents of a write that waits: the hard state, and the suffix of the log.
-pub(crate) type LateWrite = (Option<HardState>, Option<(Index, Vec<Entry>)>);
+/// The contents of a deferred write: the hard state and the log suffix.
+pub(crate) type DeferredWrite = (Option<HardState>, Option<(Index, Vec<Entry>)>);
 
-/// One timer. At most one of its entries in the event queue counts. To set it to a later time costs no new entry.
+/// The state of one timer. At most one of its event queue entries is valid, and postponing the
+/// timer adds no new entry.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimerState {
     /// When the timer is due; `NEVER` if it is not set.
     pub deadline: Nanos,
     /// When its entry in the queue is due; `NEVER` if it has none.
-    pub queued: Nanos,
+    pub queued_at: Nanos,
     /// The step that set it.
-    pub set_in: u32,
+    pub set_in_step: u32,
 }
 
 const NEVER: Nanos = Nanos::MAX;
 
 impl Default for TimerState {
     fn default() -> Self {
-        Self { deadline: NEVER, queued: NEVER, set_in: 0 }
+        Self { deadline: NEVER, queued_at: NEVER, set_in_step: 0 }
     }
 }
 
-/// What an entry in the queue means for its timer.
+/// The status of a timer when one of its queue entries is popped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Due {
-    /// The timer is due.
-    Now,
+pub(crate) enum TimerStatus {
+    Expired,
     /// The timer was set again and is due at this time.
-    Later(Nanos),
+    Postponed(Nanos),
     /// The entry is out of date, or the timer was cancelled.
-    No,
+    Stale,
 }
 
 impl TimerState {
     /// Sets the timer. Returns true if it needs a new entry in the queue.
     pub(crate) fn set(&mut self, deadline: Nanos, step: u32) -> bool {
-        (self.deadline, self.set_in) = (deadline, step);
-        let earlier = deadline < self.queued;
-        if earlier {
-            self.queued = deadline;
+        (self.deadline, self.set_in_step) = (deadline, step);
+        let is_earlier = deadline < self.queued_at;
+        if is_earlier {
+            self.queued_at = deadline;
         }
-        earlier
+        is_earlier
     }
 
     /// Returns true if the timer is set.
@@ -135,18 +135,18 @@ impl TimerState {
     }
 
     /// Handles an entry of the timer in the queue, which is due at `now`.
-    pub(crate) fn popped(&mut self, now: Nanos) -> Due {
-        if self.queued != now {
-            return Due::No;
+    pub(crate) fn on_queue_event(&mut self, now: Nanos) -> TimerStatus {
+        if self.queued_at != now {
+            return TimerStatus::Stale;
         }
-        self.queued = NEVER;
+        self.queued_at = NEVER;
         match self.deadline {
-            NEVER => Due::No,
+            NEVER => TimerStatus::Stale,
             later if later > now => {
-                self.queued = later;
-                Due::Later(later)
+                self.queued_at = later;
+                TimerStatus::Postponed(later)
             }
-            _ => Due::Now,
+            _ => TimerStatus::Expired,
         }
     }
 }
@@ -156,56 +156,53 @@ impl TimerState {
 struct ElectionDraws {
     term: Term,
     role: Role,
-    drawn: u32,
+    count: u32,
 }
 
 /// One process.
 #[derive(Debug)]
 pub(crate) struct Process {
-    /// Whether the process runs.
     pub up: bool,
     /// Whether a fault has paused it.
     pub paused: bool,
     /// Whether it waits for a sync before it carries out the remaining effects of its step.
     pub blocked: bool,
-    /// Whether that sync finished while the process was paused.
-    pub unblocked: bool,
+    /// Whether the blocking sync finished while the process was paused.
+    pub sync_done_while_paused: bool,
     /// Whether its current step is the first one since its start.
     pub starting: bool,
-    /// How often it has started.
-    pub life: u32,
+    /// How many times the process has started.
+    pub incarnation: u32,
     /// The current step, or the last one.
     pub step: u32,
     /// The remaining effects of the step while the process is blocked.
-    pub list: Fifo<Effect>,
-    /// Events that wait for it.
+    pub deferred_effects: Fifo<DeferredEffect>,
+    /// Events waiting to be handled.
     pub inbox: Fifo<Input>,
     /// Its election timer and its interval timer.
     pub timers: [TimerState; 2],
-    /// The timers that the system numbers.
-    pub numbered: Vec<TimerState>,
+    /// Additional timers, indexed by their system-defined ID.
+    pub custom_timers: Vec<TimerState>,
     /// Whether the step has asked for the election timer. It is set at the end of the step.
-    pub wants_election_timer: bool,
+    pub election_timer_requested: bool,
     /// How many more effects the process carries out before it crashes, if a crash is planned.
     pub crash_after: Option<u32>,
     /// Whether a write or a sync of the step has failed, so that the remaining effects do not happen.
-    pub failed: bool,
-    /// Whether the current step handles such a failure.
-    pub hears_failure: bool,
+    pub disk_failed: bool,
+    /// Whether the current step handles a disk failure event.
+    pub handles_disk_failure: bool,
     /// Whether the process stops by itself at the end of the step.
-    pub halts: bool,
-    /// Its clock.
+    pub halting: bool,
     pub clock: Clock,
-    /// Its disk.
     pub disk: Disk,
     /// The key for the random draws of its disk.
     pub disk_key: Key,
     election_key: Key,
-    election: ElectionDraws,
+    election_draws: ElectionDraws,
 }
 
-/// The nodes whose processes are up, as bits.
-pub(crate) fn live(processes: &[Process]) -> u64 {
+/// Bitmask of the nodes whose processes are running.
+pub(crate) fn running_nodes(processes: &[Process]) -> u64 {
     let up = processes.iter().enumerate().filter(|(_, process)| process.up);
     up.fold(0, |set, (slot, _)| set | 1 << slot)
 }
@@ -217,96 +214,96 @@ impl Process {
             up: false,
             paused: false,
             blocked: false,
-            unblocked: false,
+            sync_done_while_paused: false,
             starting: false,
-            life: 0,
+            incarnation: 0,
             step: 0,
-            list: Fifo::default(),
+            deferred_effects: Fifo::default(),
             inbox: Fifo::default(),
             timers: Default::default(),
-            numbered: Vec::new(),
-            wants_election_timer: false,
+            custom_timers: Vec::new(),
+            election_timer_requested: false,
             crash_after: None,
-            failed: false,
-            hears_failure: false,
-            halts: false,
+            disk_failed: false,
+            handles_disk_failure: false,
+            halting: false,
             clock: Clock::default(),
             disk: Disk::default(),
             disk_key: keys.key(Purpose::Disk, u64::from(node.0)),
             election_key: keys.key(Purpose::ElectionTimeout, u64::from(node.0)),
-            election: ElectionDraws::default(),
+            election_draws: ElectionDraws::default(),
         }
     }
 
     /// Resets the process for another run. Keeps its memory.
     pub(crate) fn reset(&mut self, node: NodeId, keys: &Keys) {
         let mut old = std::mem::replace(self, Self::new(node, keys));
-        old.list.clear();
+        old.deferred_effects.clear();
         old.inbox.clear();
         old.disk.reset();
-        (self.list, self.inbox, self.disk) = (old.list, old.inbox, old.disk);
+        (self.deferred_effects, self.inbox, self.disk) = (old.deferred_effects, old.inbox, old.disk);
     }
 
     /// Returns true if each effect happens at once, and the step ends with the last one.
     #[inline]
-    pub(crate) fn is_undisturbed(&self) -> bool {
-        !(self.blocked | self.failed | self.halts) && self.crash_after.is_none()
+    pub(crate) fn runs_effects_immediately(&self) -> bool {
+        !(self.blocked | self.disk_failed | self.halting) && self.crash_after.is_none()
     }
 
     /// The state of a timer.
     #[inline]
-    pub(crate) fn timer(&mut self, timer: Alarm) -> &mut TimerState {
-        match timer.id() {
+    pub(crate) fn timer(&mut self, timer: TimerId) -> &mut TimerState {
+        match timer.custom_id() {
             None => &mut self.timers[usize::from(timer.0)],
-            Some(id) => self.numbered_timer(usize::from(id)),
+            Some(id) => self.custom_timer(usize::from(id)),
         }
     }
 
     #[cold]
-    fn numbered_timer(&mut self, id: usize) -> &mut TimerState {
-        if id >= self.numbered.len() {
-            self.numbered.resize(id + 1, TimerState::default());
+    fn custom_timer(&mut self, id: usize) -> &mut TimerState {
+        if id >= self.custom_timers.len() {
+            self.custom_timers.resize(id + 1, TimerState::default());
         }
-        &mut self.numbered[id]
+        &mut self.custom_timers[id]
     }
 
     /// Returns true if the process can handle an event now.
-    pub(crate) fn ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.up && !self.paused && !self.blocked
     }
 
-    /// Draws the next election timeout. The address of the draw is made of the term, the role and the number of
-    /// timeouts that this node has drawn in them.
+    /// Draws the next election timeout. The draw is keyed by the term, the role and the number of
+    /// timeouts that this node has already drawn in them.
     pub(crate) fn draw_election_timeout(&mut self, term: Term, role: Role, timing: &Timing) -> Nanos {
-        if (self.election.term, self.election.role) != (term, role) {
-            self.election = ElectionDraws { term, role, drawn: 0 };
+        if (self.election_draws.term, self.election_draws.role) != (term, role) {
+            self.election_draws = ElectionDraws { term, role, count: 0 };
         }
-        self.election.drawn += 1;
-        let address = (term << 24 | u64::from(self.election.drawn)) << 2 | role as u64;
-        between(self.election_key.draw(address), timing.election_timeout_min, timing.election_timeout_max)
+        self.election_draws.count += 1;
+        let draw_index = (term << 24 | u64::from(self.election_draws.count)) << 2 | role as u64;
+        between(self.election_key.draw(draw_index), timing.election_timeout_min, timing.election_timeout_max)
     }
 
-    /// Loses everything in memory except the inbox and the effect list. The caller has to release the slots in these
-    /// two.
-    pub(crate) fn lose_memory(&mut self) {
-        (self.up, self.paused, self.blocked, self.unblocked) = (false, false, false, false);
-        (self.crash_after, self.failed, self.halts) = (None, false, false);
-        self.wants_election_timer = false;
-        for timer in self.timers.iter_mut().chain(&mut self.numbered) {
+    /// Clears all volatile state except the inbox and the deferred effects, whose message slots the
+    /// caller must release.
+    pub(crate) fn clear_volatile_state(&mut self) {
+        (self.up, self.paused, self.blocked, self.sync_done_while_paused) = (false, false, false, false);
+        (self.crash_after, self.disk_failed, self.halting) = (None, false, false);
+        self.election_timer_requested = false;
+        for timer in self.timers.iter_mut().chain(&mut self.custom_timers) {
             timer.cancel();
         }
     }
 
     /// Counts an effect towards a planned crash. Returns true if the process carries it out.
-    pub(crate) fn reaches_next_effect(&mut self) -> bool {
-        if self.failed || self.halts {
+    pub(crate) fn admit_effect(&mut self) -> bool {
+        if self.disk_failed || self.halting {
             return false;
         }
         match &mut self.crash_after {
             None => true,
             Some(0) => false,
-            Some(left) => {
-                *left -= 1;
+            Some(remaining) => {
+                *remaining -= 1;
                 true
             }
         }
@@ -318,48 +315,48 @@ mod tests {
     use super::*;
 
     #[test]
-    fn setting_a_timer_later_needs_no_new_entry() {
+    fn postponing_a_timer_reuses_its_queue_entry() {
         let mut timer = TimerState::default();
         assert!(timer.set(100, 1));
         assert!(!timer.set(250, 2));
-        assert_eq!(timer.popped(100), Due::Later(250));
-        assert_eq!(timer.popped(250), Due::Now);
+        assert_eq!(timer.on_queue_event(100), TimerStatus::Postponed(250));
+        assert_eq!(timer.on_queue_event(250), TimerStatus::Expired);
     }
 
     #[test]
-    fn setting_a_timer_earlier_leaves_an_old_entry_that_does_not_count() {
+    fn advancing_a_timer_makes_its_old_queue_entry_stale() {
         let mut timer = TimerState::default();
         timer.set(100, 1);
         assert!(timer.set(50, 2));
-        assert_eq!(timer.popped(50), Due::Now);
-        assert_eq!(timer.popped(100), Due::No);
+        assert_eq!(timer.on_queue_event(50), TimerStatus::Expired);
+        assert_eq!(timer.on_queue_event(100), TimerStatus::Stale);
     }
 
     #[test]
-    fn a_cancelled_timer_is_not_due_and_can_be_set_again() {
+    fn cancelled_timer_does_not_fire_and_can_be_set_again() {
         let mut timer = TimerState::default();
         timer.set(100, 1);
         timer.cancel();
-        assert_eq!(timer.popped(100), Due::No);
+        assert_eq!(timer.on_queue_event(100), TimerStatus::Stale);
         assert!(timer.set(180, 2));
     }
 
     #[test]
-    fn an_election_timeout_is_drawn_anew_each_time_and_stays_within_its_bounds() {
+    fn election_timeouts_vary_and_stay_within_bounds() {
         let timing = Timing { election_timeout_min: 150, election_timeout_max: 300, heartbeat: 50 };
         let mut process = Process::new(NodeId(0), &Keys::new(3));
         let mut draw = |term, role| process.draw_election_timeout(term, role, &timing);
-        let drawn: Vec<Nanos> = (0..100).map(|_| draw(1, Role::Follower)).collect();
-        assert!(drawn.iter().all(|timeout| (150..=300).contains(timeout)));
-        assert!(drawn.iter().collect::<std::collections::BTreeSet<_>>().len() > 50);
+        let timeouts: Vec<Nanos> = (0..100).map(|_| draw(1, Role::Follower)).collect();
+        assert!(timeouts.iter().all(|timeout| (150..=300).contains(timeout)));
+        assert!(timeouts.iter().collect::<std::collections::BTreeSet<_>>().len() > 50);
         assert_ne!(draw(2, Role::Follower), draw(2, Role::Candidate));
     }
 
     #[test]
-    fn a_crash_after_two_effects_lets_two_through() {
+    fn crash_after_two_effects_admits_exactly_two() {
         let mut process = Process::new(NodeId(0), &Keys::new(3));
         process.crash_after = Some(2);
-        let reached: Vec<bool> = (0..4).map(|_| process.reaches_next_effect()).collect();
-        assert_eq!(reached, [true, true, false, false]);
+        let admitted: Vec<bool> = (0..4).map(|_| process.admit_effect()).collect();
+        assert_eq!(admitted, [true, true, false, false]);
     }
 }

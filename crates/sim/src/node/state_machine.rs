@@ -1,4 +1,4 @@
-//! The state machine that the world provides for every system: a key-value store with client sessions.
+//! The state machine that the simulator provides to every system: a key-value store with sessions.
 //!
 //! A session has one open request at a time and numbers its requests from 1. The machine keeps the last request of each
 //! session with its result. So a retry that comes through the log a second time changes nothing and gets the same
@@ -10,24 +10,24 @@ use std::cmp::Ordering;
 use whitewater_check::checks::State;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Index};
-use whitewater_scenario::chance::mix;
+use whitewater_scenario::draws::mix;
 
 /// One state machine.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Machine {
+pub(crate) struct StateMachine {
     /// The last applied index.
     pub applied: Index,
     /// The hash of the state at that index.
     pub hash: u64,
     /// The stored values, by key.
-    stored: Vec<Value>,
+    values: Vec<Value>,
     /// The last request of each session that took effect.
-    sessions: Vec<Last>,
+    sessions: Vec<AppliedRequest>,
 }
 
 /// A request that took effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Last {
+pub(crate) struct AppliedRequest {
     serial: u64,
     /// The index at which it took effect.
     pub index: Index,
@@ -35,23 +35,23 @@ pub(crate) struct Last {
     pub result: Value,
 }
 
-impl Machine {
+impl StateMachine {
     /// Goes back to the initial state. Keeps the memory.
     pub(crate) fn reset(&mut self) {
         (self.applied, self.hash) = (0, 0);
-        self.stored.clear();
+        self.values.clear();
         self.sessions.clear();
     }
 
     /// Applies the entry at `index`, unless the session says that its command took effect before. An entry without a
     /// client's command changes nothing. Returns the result. It is 0 for a retry of an older request than the session's
     /// last one, because no client waits for that answer any more.
-    pub(crate) fn apply(&mut self, index: Index, asked: Option<(Command, Operation)>) -> Value {
+    pub(crate) fn apply(&mut self, index: Index, request: Option<(Command, Operation)>) -> Value {
         self.applied = index;
-        let Some((command, operation)) = asked else { return 0 };
-        let last = self.last(command.client());
+        let Some((command, operation)) = request else { return 0 };
+        let last = self.last_request(command.client());
         match last.serial.cmp(&command.serial()) {
-            Ordering::Less => self.take_effect(index, command, operation),
+            Ordering::Less => self.execute(index, command, operation),
             Ordering::Equal => last.result,
             Ordering::Greater => 0,
         }
@@ -60,23 +60,23 @@ impl Machine {
     /// Applies the entry at `index`, even if the session says that its command took effect before. Returns the result.
     pub(crate) fn apply_always(&mut self, index: Index, command: Command, operation: Operation) -> Value {
         self.applied = index;
-        self.take_effect(index, command, operation)
+        self.execute(index, command, operation)
     }
 
     /// What reading the key of `operation` returns now.
     pub(crate) fn read(&self, operation: Operation) -> Value {
-        let stored = self.stored.get(operation.key() as usize).copied().unwrap_or(0);
-        operation.apply(stored).result
+        let value = self.values.get(operation.key() as usize).copied().unwrap_or(0);
+        operation.apply(value).result
     }
 
-    /// How `command` took effect, if it is the last command of its session that did.
-    pub(crate) fn outcome(&self, command: Command) -> Option<Last> {
-        Some(self.last(command.client())).filter(|last| last.serial == command.serial())
+    /// The index and result of `command`, if it is the last applied command of its session.
+    pub(crate) fn outcome(&self, command: Command) -> Option<AppliedRequest> {
+        Some(self.last_request(command.client())).filter(|last| last.serial == command.serial())
     }
 
     /// Returns true if `command`, or a later one of its session, took effect.
-    pub(crate) fn took_effect(&self, command: Command) -> bool {
-        self.last(command.client()).serial >= command.serial()
+    pub(crate) fn has_applied(&self, command: Command) -> bool {
+        self.last_request(command.client()).serial >= command.serial()
     }
 
     /// The last applied index, and the hash of the state.
@@ -87,38 +87,38 @@ impl Machine {
     /// How many values and sessions the machine holds.
     #[cfg(test)]
     pub(crate) fn size(&self) -> usize {
-        self.stored.len() + self.sessions.len()
+        self.values.len() + self.sessions.len()
     }
 
-    fn last(&self, session: u32) -> Last {
+    fn last_request(&self, session: u32) -> AppliedRequest {
         self.sessions.get(session as usize).copied().unwrap_or_default()
     }
 
     #[inline]
-    fn take_effect(&mut self, index: Index, command: Command, operation: Operation) -> Value {
-        let stored = slot(&mut self.stored, operation.key());
+    fn execute(&mut self, index: Index, command: Command, operation: Operation) -> Value {
+        let stored = get_or_grow(&mut self.values, operation.key());
         let applied = operation.apply(*stored);
         *stored = applied.stored;
-        let last = Last { serial: command.serial(), index, result: applied.result };
-        *slot(&mut self.sessions, command.client()) = last;
+        let last = AppliedRequest { serial: command.serial(), index, result: applied.result };
+        *get_or_grow(&mut self.sessions, command.client()) = last;
         self.hash = mix(mix(self.hash, command.word()), applied.result);
         applied.result
     }
 }
 
-impl PartialEq for Machine {
+impl PartialEq for StateMachine {
     fn eq(&self, other: &Self) -> bool {
         (self.applied, self.hash) == (other.applied, other.hash)
     }
 }
 
-/// The place with this number in a table. The table grows when necessary.
-fn slot<T: Clone + Default>(table: &mut Vec<T>, place: u32) -> &mut T {
-    let place = place as usize;
-    if place >= table.len() {
-        table.resize(place + 1, T::default());
+/// Returns the element at `index`, growing the table if necessary.
+fn get_or_grow<T: Clone + Default>(table: &mut Vec<T>, index: u32) -> &mut T {
+    let index = index as usize;
+    if index >= table.len() {
+        table.resize(index + 1, T::default());
     }
-    &mut table[place]
+    &mut table[index]
 }
 
 #[cfg(test)]
@@ -134,25 +134,25 @@ mod tests {
     }
 
     #[test]
-    fn equal_commands_in_equal_order_give_equal_states() {
-        let run = |order: &[(Command, Operation)], gap: Option<usize>| {
-            let mut machine = Machine::default();
-            for (at, &asked) in order.iter().enumerate() {
-                if gap == Some(at) {
-                    machine.apply(at as u64, None);
+    fn state_hash_depends_on_command_order_but_not_on_no_ops() {
+        let final_hash = |commands: &[(Command, Operation)], no_op_at: Option<usize>| {
+            let mut machine = StateMachine::default();
+            for (i, &request) in commands.iter().enumerate() {
+                if no_op_at == Some(i) {
+                    machine.apply(i as u64, None);
                 }
-                machine.apply(at as u64 + 1, Some(asked));
+                machine.apply(i as u64 + 1, Some(request));
             }
             machine.hash
         };
         let (a, b) = ((command(0, 1), PUT), (command(1, 1), APPEND));
-        assert_eq!(run(&[a, b], None), run(&[a, b], Some(1)), "a no-op changes nothing");
-        assert_ne!(run(&[a, b], None), run(&[b, a], None));
+        assert_eq!(final_hash(&[a, b], None), final_hash(&[a, b], Some(1)), "a no-op changes nothing");
+        assert_ne!(final_hash(&[a, b], None), final_hash(&[b, a], None));
     }
 
     #[test]
-    fn a_retry_changes_nothing_and_is_answered_as_the_first() {
-        let mut machine = Machine::default();
+    fn retry_is_deduplicated_and_returns_the_original_result() {
+        let mut machine = StateMachine::default();
         machine.apply(1, Some((command(0, 1), PUT)));
         let first = machine.apply(2, Some((command(1, 1), APPEND)));
         let (hash, stored) = (machine.hash, machine.read(GET));
@@ -164,8 +164,8 @@ mod tests {
     }
 
     #[test]
-    fn an_old_retry_does_not_undo_what_came_after_it() {
-        let mut machine = Machine::default();
+    fn stale_retry_does_not_overwrite_a_later_write() {
+        let mut machine = StateMachine::default();
         machine.apply(1, Some((command(0, 1), PUT)));
         machine.apply(2, Some((command(0, 2), APPEND)));
         let stored = machine.read(GET);

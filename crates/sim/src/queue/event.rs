@@ -1,77 +1,80 @@
 //! The events of the event queue, each packed into one word.
 
-use crate::contract_types::Alarm;
+use crate::contract_types::TimerId;
 use whitewater_check::types::NodeId;
 
-/// A scheduled event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scheduled {
+pub(crate) enum ScheduledEvent {
     /// The message in this slot arrives.
     Deliver(u32),
     /// A timer of this node may be due.
-    Timer(NodeId, Alarm),
-    /// The oldest sync of this node's disk finishes, if the node is still in this life.
+    Timer(NodeId, TimerId),
+    /// The oldest sync on this node's disk finishes, unless the node has restarted since.
     Synced(NodeId, u32),
     /// This client sends its next request.
-    Tick(u32),
+    ClientTick(u32),
     /// The request in this slot arrives.
     Request(u32),
-    /// This act of the timeline is due.
-    Act(u32),
-    /// What follows an act is due; see `Sequel`.
-    Sequel(u32),
-    /// This entry of `chaos` strikes.
+    /// The timeline action with this index is due.
+    Action(u32),
+    /// The follow-up of an action is due; see `FollowUp`.
+    FollowUp(u32),
+    /// The `chaos` entry with this index injects a fault.
     Chaos(u32),
-    /// The time of faults ends, or a stage of the settle phase.
-    End,
+    /// The fault phase, or a stage of the recovery phase, ends.
+    PhaseEnd,
     /// The answer in this slot reaches its client.
-    Answer(u32),
-    /// The client of this session may have waited too long.
-    Patience(u32),
+    Response(u32),
+    /// This session's request may have timed out.
+    ClientTimeout(u32),
     /// Two nodes whose connection is broken try to connect again.
     Connect(NodeId, NodeId),
 }
 
 const TAG_SHIFT: u32 = 28;
-const LIFE_BITS: u32 = 22;
+const INCARNATION_BITS: u32 = 22;
 
-impl Scheduled {
-    /// Packs the event into a word. Numbers of more than 28 bits, and lives of more than 22 bits, lose their high bits.
+impl ScheduledEvent {
+    /// Packs the event into a word. Values are truncated to 28 bits, incarnations to 22 bits.
     #[inline(always)]
-    pub(crate) fn word(self) -> u32 {
+    pub(crate) fn pack(self) -> u32 {
         let (tag, value) = match self {
             Self::Deliver(slot) => (0, slot),
             Self::Timer(node, timer) => (1, u32::from(timer.0) << 8 | u32::from(node.0)),
-            Self::Synced(node, life) => (3, u32::from(node.0) << LIFE_BITS | life & ((1 << LIFE_BITS) - 1)),
-            Self::Tick(client) => (4, client),
+            Self::Synced(node, incarnation) => {
+                (3, u32::from(node.0) << INCARNATION_BITS | incarnation & ((1 << INCARNATION_BITS) - 1))
+            }
+            Self::ClientTick(client) => (4, client),
             Self::Request(slot) => (5, slot),
-            Self::Act(act) => (6, act),
-            Self::Sequel(number) => (7, number),
+            Self::Action(index) => (6, index),
+            Self::FollowUp(index) => (7, index),
             Self::Chaos(chaos) => (8, chaos),
-            Self::End => (9, 0),
-            Self::Answer(slot) => (10, slot),
-            Self::Patience(session) => (11, session),
+            Self::PhaseEnd => (9, 0),
+            Self::Response(slot) => (10, slot),
+            Self::ClientTimeout(session) => (11, session),
             Self::Connect(a, b) => (2, u32::from(a.0) << 8 | u32::from(b.0)),
         };
         tag << TAG_SHIFT | value & ((1 << TAG_SHIFT) - 1)
     }
 
     /// Unpacks an event from a word.
-    pub(crate) fn of_word(word: u32) -> Self {
+    pub(crate) fn unpack(word: u32) -> Self {
         let value = word & ((1 << TAG_SHIFT) - 1);
         match word >> TAG_SHIFT {
             0 => Self::Deliver(value),
-            1 => Self::Timer(NodeId(value as u8), Alarm((value >> 8) as u16)),
+            1 => Self::Timer(NodeId(value as u8), TimerId((value >> 8) as u16)),
             2 => Self::Connect(NodeId((value >> 8) as u8), NodeId(value as u8)),
-            3 => Self::Synced(NodeId((value >> LIFE_BITS) as u8), value & ((1 << LIFE_BITS) - 1)),
-            4 => Self::Tick(value),
+            3 => {
+                Self::Synced(NodeId((value >> INCARNATION_BITS) as u8), value & ((1 << INCARNATION_BITS) - 1))
+            }
+            4 => Self::ClientTick(value),
             5 => Self::Request(value),
-            6 => Self::Act(value),
-            7 => Self::Sequel(value),
+            6 => Self::Action(value),
+            7 => Self::FollowUp(value),
             8 => Self::Chaos(value),
-            10 => Self::Answer(value),
-            11 => Self::Patience(value),
-            _ => Self::End,
+            10 => Self::Response(value),
+            11 => Self::ClientTimeout(value),
+            _ => Self::PhaseEnd,
         }
     }
 }
@@ -81,25 +84,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_event_survives_its_word() {
+    fn every_event_round_trips_through_packing() {
         let node = NodeId(62);
         for event in [
-            Scheduled::Deliver((1 << 28) - 1),
-            Scheduled::Timer(node, Alarm::ELECTION),
-            Scheduled::Timer(node, Alarm::INTERVAL),
-            Scheduled::Timer(node, Alarm::numbered(u8::MAX)),
-            Scheduled::Synced(node, (1 << 22) - 1),
-            Scheduled::Tick(9),
-            Scheduled::Request(8),
-            Scheduled::Act(7),
-            Scheduled::Sequel(6),
-            Scheduled::Answer(4),
-            Scheduled::Patience(3),
-            Scheduled::Connect(node, NodeId(1)),
-            Scheduled::Chaos(5),
-            Scheduled::End,
+            ScheduledEvent::Deliver((1 << 28) - 1),
+            ScheduledEvent::Timer(node, TimerId::ELECTION),
+            ScheduledEvent::Timer(node, TimerId::INTERVAL),
+            ScheduledEvent::Timer(node, TimerId::custom(u8::MAX)),
+            ScheduledEvent::Synced(node, (1 << 22) - 1),
+            ScheduledEvent::ClientTick(9),
+            ScheduledEvent::Request(8),
+            ScheduledEvent::Action(7),
+            ScheduledEvent::FollowUp(6),
+            ScheduledEvent::Response(4),
+            ScheduledEvent::ClientTimeout(3),
+            ScheduledEvent::Connect(node, NodeId(1)),
+            ScheduledEvent::Chaos(5),
+            ScheduledEvent::PhaseEnd,
         ] {
-            assert_eq!(Scheduled::of_word(event.word()), event);
+            assert_eq!(ScheduledEvent::unpack(event.pack()), event);
         }
     }
 }

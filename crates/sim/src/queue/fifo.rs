@@ -91,7 +91,7 @@ mod tests {
 
         /// Compares the queue with a plain `VecDeque`.
         #[test]
-        fn what_goes_in_comes_out_in_order(steps in prop::collection::vec(prop::option::of(0_u8..9), 0..60)) {
+        fn fifo_matches_vec_deque_under_random_operations(steps in prop::collection::vec(prop::option::of(0_u8..9), 0..60)) {
             let (mut fifo, mut ring) = (Fifo::default(), VecDeque::new());
             for step in steps {
                 match step {
@@ -113,17 +113,17 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_that_was_long_stays_in_one_place_when_it_is_short() {
+    fn drained_fifo_reuses_the_start_of_its_buffer() {
         let mut fifo = Fifo::default();
         (0..100).for_each(|n| fifo.push(n));
         while fifo.pop().is_some() {}
-        let mut places = (0..20).map(|n| {
+        let mut addresses = (0..20).map(|n| {
             fifo.push(n);
-            let place = std::ptr::from_ref(fifo.first().expect("it holds one"));
+            let address = std::ptr::from_ref(fifo.first().expect("it holds one"));
             fifo.pop();
-            place
+            address
         });
-        let first = places.next();
-        assert!(places.all(|place| Some(place) == first));
+        let first = addresses.next();
+        assert!(addresses.all(|address| Some(address) == first));
     }
 }

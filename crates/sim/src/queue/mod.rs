@@ -1,15 +1,15 @@
 //! The event queue. It returns events by due time, and events of equal time in the order in which they were scheduled.
 //!
-//! The second part of the order is a running number and not a place in memory. So leaving out one event never swaps two
-//! others. Time, running number and word form one 128-bit number, and only this number is compared.
+//! Ties are broken by a sequence number rather than by position in memory, so omitting one event
+//! never reorders two others. Time, sequence number and event word form one 128-bit sort key.
 //!
-//! Most events are due within half a second. They are kept unsorted on a wheel of time slots: adding one needs no
-//! comparison, and a bit for each slot shows the next slot with events. When time reaches a slot, its events move into
-//! a heap, which is usually small and sorts them. Events beyond the end of the wheel wait in a second heap. In the
-//! worst case an event costs the logarithm of the number of events.
+//! Most events are due within half a second. They are kept unsorted on a timing wheel: insertion
+//! needs no comparison, and a bitmap finds the next occupied slot. When time reaches a slot, its
+//! events move into a usually small heap that sorts them. Events beyond the wheel's horizon wait in
+//! an overflow heap. The worst-case cost per event is logarithmic.
 //!
-//! The queue takes out each event one call ahead. To find it, the processor reads several places in memory that are not
-//! in its cache, and it can do that while it works on the event before.
+//! The queue prefetches each event one call ahead, so that the cache misses of finding it overlap
+//! with the processing of the previous event.
 
 pub(crate) mod event;
 pub(crate) mod fifo;
@@ -23,22 +23,22 @@ use whitewater_check::types::Nanos;
 /// The length of a slot of the wheel, as a power of two in nanoseconds: 131 us.
 const SLOT_BITS: u32 = 17;
 
-/// How many slots the wheel has, half a second in all, and how many words are needed for one bit a slot.
-const SLOTS: usize = WORDS * 64;
-const WORDS: usize = 64;
+/// The number of wheel slots (half a second in total), and of words in their occupancy bitmap.
+const SLOTS: usize = BITMAP_WORDS * 64;
+const BITMAP_WORDS: usize = 64;
 
-/// No entry: the end of a slot's list.
-const NONE: u32 = u32::MAX;
+/// The null index that ends a linked list.
+const NIL: u32 = u32::MAX;
 
-/// A due time, the order of scheduling and a word, as one number.
+/// A due time, a sequence number and an event word, packed into one sort key.
 type Entry = u128;
 
-/// No entry: it sorts after all others.
-const NOBODY: Entry = Entry::MAX;
+/// A sentinel that sorts after all real entries.
+const NO_ENTRY: Entry = Entry::MAX;
 
-/// An entry on the wheel, and the next one in its slot or in the list of free places.
+/// A linked list node, either in a wheel slot or in the free list.
 #[derive(Clone, Copy, Debug)]
-struct Hanging {
+struct WheelNode {
     entry: Entry,
     next: u32,
 }
@@ -46,38 +46,38 @@ struct Hanging {
 /// A queue of words, each with its due time.
 #[derive(Debug)]
 pub(crate) struct EventQueue {
-    /// The first of all events, or [`NOBODY`] if the queue has to search for it.
-    lead: Entry,
-    /// The events in the slot that time has reached.
-    front: BinaryHeap<Reverse<Entry>>,
-    /// The number of that slot, counted from time 0.
-    reached: u64,
-    /// The first entry of each of the `SLOTS - 1` slots after it.
+    /// The earliest event, or [`NO_ENTRY`] if it has not been looked up yet.
+    prefetched: Entry,
+    /// The events in the current slot.
+    current_heap: BinaryHeap<Reverse<Entry>>,
+    /// The number of the current slot, counted from time 0.
+    current_slot: u64,
+    /// The list heads of the next `SLOTS - 1` slots.
     wheel: Box<[u32; SLOTS]>,
     /// One bit for each slot, set if the slot has entries. In a busy cluster the next such slot is nearly always in the
     /// word that time has reached.
-    taken: [u64; WORDS],
-    hanging: Vec<Hanging>,
-    free: u32,
+    occupied: [u64; BITMAP_WORDS],
+    wheel_nodes: Vec<WheelNode>,
+    free_list: u32,
     /// The events beyond the end of the wheel, and the slot of the first of them.
-    far: BinaryHeap<Reverse<Entry>>,
-    far_slot: u64,
-    scheduled: u32,
+    overflow: BinaryHeap<Reverse<Entry>>,
+    overflow_slot: u64,
+    sequence: u32,
 }
 
 impl Default for EventQueue {
     fn default() -> Self {
         Self {
-            lead: NOBODY,
-            front: BinaryHeap::new(),
-            reached: 0,
-            wheel: Box::new([NONE; SLOTS]),
-            taken: [0; WORDS],
-            hanging: Vec::new(),
-            free: NONE,
-            far: BinaryHeap::new(),
-            far_slot: u64::MAX,
-            scheduled: 0,
+            prefetched: NO_ENTRY,
+            current_heap: BinaryHeap::new(),
+            current_slot: 0,
+            wheel: Box::new([NIL; SLOTS]),
+            occupied: [0; BITMAP_WORDS],
+            wheel_nodes: Vec::new(),
+            free_list: NIL,
+            overflow: BinaryHeap::new(),
+            overflow_slot: u64::MAX,
+            sequence: 0,
         }
     }
 }
@@ -85,15 +85,15 @@ impl Default for EventQueue {
 impl EventQueue {
     /// Removes all events. Keeps the memory.
     pub(crate) fn reset(&mut self) {
-        self.front.clear();
-        self.far.clear();
-        if !self.hanging.is_empty() {
-            self.hanging.clear();
-            self.wheel.fill(NONE);
-            self.taken.fill(0);
+        self.current_heap.clear();
+        self.overflow.clear();
+        if !self.wheel_nodes.is_empty() {
+            self.wheel_nodes.clear();
+            self.wheel.fill(NIL);
+            self.occupied.fill(0);
         }
-        (self.reached, self.far_slot, self.free, self.scheduled) = (0, u64::MAX, NONE, 0);
-        self.lead = NOBODY;
+        (self.current_slot, self.overflow_slot, self.free_list, self.sequence) = (0, u64::MAX, NIL, 0);
+        self.prefetched = NO_ENTRY;
     }
 
     /// Schedules `word` for `time`, which must not be before the event that was taken out last.
@@ -103,51 +103,54 @@ impl EventQueue {
     /// After 2^32 events in one run. The limit on events ends a run long before.
     #[inline]
     pub(crate) fn push(&mut self, time: Nanos, word: u32) {
-        self.scheduled = self.scheduled.checked_add(1).expect("a run ends before 2^32 events");
-        self.put(u128::from(time) << 64 | u128::from(self.scheduled) << 32 | u128::from(word));
+        self.sequence = self.sequence.checked_add(1).expect("a run ends before 2^32 events");
+        self.insert(u128::from(time) << 64 | u128::from(self.sequence) << 32 | u128::from(word));
     }
 
-    /// Adds an entry.
     #[inline(always)]
-    fn put(&mut self, entry: Entry) {
-        let ahead = slot_of(entry).wrapping_sub(self.reached);
+    fn insert(&mut self, entry: Entry) {
+        let ahead = slot_of(entry).wrapping_sub(self.current_slot);
         if (1..SLOTS as u64).contains(&ahead) {
-            self.hang(entry, slot_of(entry) as usize % SLOTS);
+            self.insert_into_wheel(entry, slot_of(entry) as usize % SLOTS);
         } else {
-            self.push_aside(entry);
+            self.insert_into_heap(entry);
         }
     }
 
     /// Takes out the next event. Returns its time and word.
     #[inline(always)]
     pub(crate) fn pop(&mut self) -> Option<(Nanos, u32)> {
-        let entry = if self.lead == NOBODY { self.take()? } else { self.lead };
-        self.lead = self.take().unwrap_or(NOBODY);
+        let entry = if self.prefetched == NO_ENTRY { self.pop_next()? } else { self.prefetched };
+        self.prefetched = self.pop_next().unwrap_or(NO_ENTRY);
         Some(((entry >> 64) as Nanos, entry as u32))
     }
 
     /// Takes out the next event if it is due at `now` or before. Returns its word.
     pub(crate) fn pop_due(&mut self, now: Nanos) -> Option<u32> {
-        if self.lead == NOBODY {
-            self.lead = self.take()?;
+        if self.prefetched == NO_ENTRY {
+            self.prefetched = self.pop_next()?;
         }
-        let is_due = (self.lead >> 64) as Nanos <= now;
+        let is_due = (self.prefetched >> 64) as Nanos <= now;
         is_due.then(|| self.pop()).flatten().map(|(_, word)| word)
     }
 
     /// Takes out the first event after `lead`.
     #[inline(always)]
-    fn take(&mut self) -> Option<Entry> {
-        if self.front.is_empty() { self.advance() } else { self.front.pop().map(|Reverse(entry)| entry) }
+    fn pop_next(&mut self) -> Option<Entry> {
+        if self.current_heap.is_empty() {
+            self.advance()
+        } else {
+            self.current_heap.pop().map(|Reverse(entry)| entry)
+        }
     }
 
     /// Takes out all events with these words. The others keep their order.
     pub(crate) fn cancel(&mut self, is_cancelled: impl Fn(u32) -> bool) {
-        let left: Vec<Entry> = self.entries().filter(|entry| !is_cancelled(*entry as u32)).collect();
-        let (reached, scheduled) = (self.reached, self.scheduled);
+        let remaining: Vec<Entry> = self.entries().filter(|entry| !is_cancelled(*entry as u32)).collect();
+        let (current_slot, sequence) = (self.current_slot, self.sequence);
         self.reset();
-        (self.reached, self.scheduled) = (reached, scheduled);
-        left.into_iter().for_each(|entry| self.put(entry));
+        (self.current_slot, self.sequence) = (current_slot, sequence);
+        remaining.into_iter().for_each(|entry| self.insert(entry));
     }
 
     /// All scheduled events, in no particular order.
@@ -157,116 +160,116 @@ impl EventQueue {
 
     fn entries(&self) -> impl Iterator<Item = Entry> {
         let lists = self.wheel.iter().flat_map(|&first| {
-            let at = |place: u32| self.hanging.get(place as usize);
-            iter::successors(at(first), move |hanging| at(hanging.next)).map(|hanging| hanging.entry)
+            let node_at = |index: u32| self.wheel_nodes.get(index as usize);
+            iter::successors(node_at(first), move |node| node_at(node.next)).map(|node| node.entry)
         });
-        let heaps = self.front.iter().chain(&self.far).map(|Reverse(entry)| *entry);
-        let lead = Some(self.lead).filter(|&lead| lead != NOBODY);
-        heaps.chain(lists).chain(lead)
+        let heaps = self.current_heap.iter().chain(&self.overflow).map(|Reverse(entry)| *entry);
+        let prefetched = Some(self.prefetched).filter(|&prefetched| prefetched != NO_ENTRY);
+        heaps.chain(lists).chain(prefetched)
     }
 
-    /// Puts an entry on the wheel.
     #[inline]
-    fn hang(&mut self, entry: Entry, slot: usize) {
-        let hanging = Hanging { entry, next: self.wheel[slot] };
-        self.taken[slot / 64] |= 1 << (slot % 64);
-        if let Some(free) = self.hanging.get_mut(self.free as usize) {
-            self.wheel[slot] = self.free;
-            self.free = std::mem::replace(free, hanging).next;
+    fn insert_into_wheel(&mut self, entry: Entry, slot: usize) {
+        let node = WheelNode { entry, next: self.wheel[slot] };
+        self.occupied[slot / 64] |= 1 << (slot % 64);
+        if let Some(free) = self.wheel_nodes.get_mut(self.free_list as usize) {
+            self.wheel[slot] = self.free_list;
+            self.free_list = std::mem::replace(free, node).next;
         } else {
-            self.wheel[slot] = self.hanging.len() as u32;
-            self.hanging.push(hanging);
+            self.wheel[slot] = self.wheel_nodes.len() as u32;
+            self.wheel_nodes.push(node);
         }
     }
 
     /// Adds an entry that has no slot on the wheel.
     #[inline(never)]
-    fn push_aside(&mut self, mut entry: Entry) {
-        if slot_of(entry) <= self.reached {
-            if entry < self.lead && self.lead != NOBODY {
-                std::mem::swap(&mut entry, &mut self.lead);
+    fn insert_into_heap(&mut self, mut entry: Entry) {
+        if slot_of(entry) <= self.current_slot {
+            // The prefetched entry must remain the earliest one.
+            if entry < self.prefetched && self.prefetched != NO_ENTRY {
+                std::mem::swap(&mut entry, &mut self.prefetched);
             }
-            self.front.push(Reverse(entry));
+            self.current_heap.push(Reverse(entry));
         } else {
-            self.far.push(Reverse(entry));
-            self.far_slot = self.far_slot.min(slot_of(entry));
+            self.overflow.push(Reverse(entry));
+            self.overflow_slot = self.overflow_slot.min(slot_of(entry));
         }
     }
 
-    /// Goes on to the next slot with entries when `front` is empty. Returns the first entry in that slot.
+    /// Advances to the next occupied slot when `front` is empty. Returns that slot's earliest entry.
     #[inline(always)]
     fn advance(&mut self) -> Option<Entry> {
-        let near = self.next_taken();
-        if near >= self.far_slot {
-            return self.advance_far(near);
+        let next_slot = self.next_occupied_slot();
+        if next_slot >= self.overflow_slot {
+            return self.advance_to_overflow(next_slot);
         }
-        self.reached = near;
-        self.take_down(near as usize % SLOTS)
+        self.current_slot = next_slot;
+        self.drain_slot(next_slot as usize % SLOTS)
     }
 
-    /// Does the same if events from `far` are due in the next slot, or if there is no event at all.
+    /// The slow path of `advance`: the next event is in `far`, or the queue is empty.
     #[inline(never)]
-    fn advance_far(&mut self, near: u64) -> Option<Entry> {
-        let Reverse(first) = self.far.pop()?;
-        self.reached = slot_of(first);
+    fn advance_to_overflow(&mut self, next_slot: u64) -> Option<Entry> {
+        let Reverse(first) = self.overflow.pop()?;
+        self.current_slot = slot_of(first);
         while let Some(entry) =
-            self.far.peek().filter(|Reverse(entry)| slot_of(*entry) == self.reached).copied()
+            self.overflow.peek().filter(|Reverse(entry)| slot_of(*entry) == self.current_slot).copied()
         {
-            self.far.pop();
-            self.front.push(entry);
+            self.overflow.pop();
+            self.current_heap.push(entry);
         }
-        self.far_slot = self.far.peek().map_or(u64::MAX, |Reverse(entry)| slot_of(*entry));
-        if near == self.reached {
-            let entry = self.take_down(near as usize % SLOTS);
-            self.front.extend(entry.map(Reverse));
+        self.overflow_slot = self.overflow.peek().map_or(u64::MAX, |Reverse(entry)| slot_of(*entry));
+        if next_slot == self.current_slot {
+            let entry = self.drain_slot(next_slot as usize % SLOTS);
+            self.current_heap.extend(entry.map(Reverse));
         }
-        self.front.push(Reverse(first));
-        self.front.pop().map(|Reverse(entry)| entry)
+        self.current_heap.push(Reverse(first));
+        self.current_heap.pop().map(|Reverse(entry)| entry)
     }
 
     /// Takes all entries of a slot off the wheel. Returns the first one due, and moves the others to `front`.
     #[inline]
-    fn take_down(&mut self, slot: usize) -> Option<Entry> {
-        self.taken[slot / 64] &= !(1 << (slot % 64));
-        let place = std::mem::replace(&mut self.wheel[slot], NONE);
-        let first = self.hanging.get_mut(place as usize)?;
-        let next = std::mem::replace(&mut first.next, self.free);
+    fn drain_slot(&mut self, slot: usize) -> Option<Entry> {
+        self.occupied[slot / 64] &= !(1 << (slot % 64));
+        let index = std::mem::replace(&mut self.wheel[slot], NIL);
+        let first = self.wheel_nodes.get_mut(index as usize)?;
+        let next = std::mem::replace(&mut first.next, self.free_list);
         let entry = first.entry;
-        self.free = place;
-        if next == NONE { Some(entry) } else { self.take_down_rest(entry, next) }
+        self.free_list = index;
+        if next == NIL { Some(entry) } else { self.drain_slot_rest(entry, next) }
     }
 
     #[inline(never)]
-    fn take_down_rest(&mut self, first: Entry, mut next: u32) -> Option<Entry> {
-        self.front.push(Reverse(first));
-        while let Some(hanging) = self.hanging.get_mut(next as usize) {
-            self.front.push(Reverse(hanging.entry));
-            let place = std::mem::replace(&mut next, std::mem::replace(&mut hanging.next, self.free));
-            self.free = place;
+    fn drain_slot_rest(&mut self, first: Entry, mut next: u32) -> Option<Entry> {
+        self.current_heap.push(Reverse(first));
+        while let Some(node) = self.wheel_nodes.get_mut(next as usize) {
+            self.current_heap.push(Reverse(node.entry));
+            let index = std::mem::replace(&mut next, std::mem::replace(&mut node.next, self.free_list));
+            self.free_list = index;
         }
-        self.front.pop().map(|Reverse(entry)| entry)
+        self.current_heap.pop().map(|Reverse(entry)| entry)
     }
 
-    /// The next slot with entries after the slot that time has reached; `u64::MAX` if there is none.
+    /// The next occupied slot after the current one; `u64::MAX` if there is none.
     #[inline]
-    fn next_taken(&self) -> u64 {
-        let first = (self.reached + 1) as usize % SLOTS;
+    fn next_occupied_slot(&self) -> u64 {
+        let first = (self.current_slot + 1) as usize % SLOTS;
         let (word, bit) = (first / 64, first % 64);
-        let here = self.taken[word] >> bit;
-        if here != 0 {
-            return self.reached + 1 + u64::from(here.trailing_zeros());
+        let bits_ahead = self.occupied[word] >> bit;
+        if bits_ahead != 0 {
+            return self.current_slot + 1 + u64::from(bits_ahead.trailing_zeros());
         }
-        self.next_taken_beyond(first)
+        self.scan_occupied_slots(first)
     }
 
-    /// Does the same if no slot with entries follows in the word of `first`.
+    /// The slow path of `next_occupied_slot`: scans the bitmap beyond the word that contains `first`.
     #[inline(never)]
-    fn next_taken_beyond(&self, first: usize) -> u64 {
+    fn scan_occupied_slots(&self, first: usize) -> u64 {
         // The word of `first` is also the last to be searched, for the slots before `first`.
-        let mut words = (1..=WORDS).map(|ahead| (first / 64 + ahead) % WORDS);
-        let Some(word) = words.find(|&word| self.taken[word] != 0) else { return u64::MAX };
-        let slot = word * 64 + self.taken[word].trailing_zeros() as usize;
-        self.reached + 1 + (slot.wrapping_sub(first) % SLOTS) as u64
+        let mut words = (1..=BITMAP_WORDS).map(|ahead| (first / 64 + ahead) % BITMAP_WORDS);
+        let Some(word) = words.find(|&word| self.occupied[word] != 0) else { return u64::MAX };
+        let slot = word * 64 + self.occupied[word].trailing_zeros() as usize;
+        self.current_slot + 1 + (slot.wrapping_sub(first) % SLOTS) as u64
     }
 }
 
@@ -286,7 +289,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn pops_by_time_and_then_in_the_order_of_scheduling(times in prop::collection::vec(0_u64..5, 0..50)) {
+        fn events_pop_by_time_then_by_insertion_order(times in prop::collection::vec(0_u64..5, 0..50)) {
             let mut queue = EventQueue::default();
             for (word, &time) in times.iter().enumerate() {
                 queue.push(time, word as u32);
@@ -303,7 +306,7 @@ mod tests {
 
         /// Compares the queue with a plain list that is searched for its smallest event, while time goes on.
         #[test]
-        fn near_and_far_events_come_in_order(
+        fn wheel_and_overflow_events_pop_in_time_order(
             steps in prop::collection::vec((prop::bool::weighted(0.6), 0_u32..36, any::<u32>()), 0..400),
         ) {
             let (mut queue, mut list) = (EventQueue::default(), Vec::new());
@@ -316,10 +319,10 @@ mod tests {
                     list.push((time, word));
                     continue;
                 }
-                let least = list.iter().copied().min();
-                prop_assert_eq!(queue.pop(), least);
-                list.retain(|event| Some(*event) != least);
-                now = least.map_or(now, |(time, _)| time);
+                let earliest = list.iter().copied().min();
+                prop_assert_eq!(queue.pop(), earliest);
+                list.retain(|event| Some(*event) != earliest);
+                now = earliest.map_or(now, |(time, _)| time);
             }
             list.sort_unstable();
             let mut scheduled: Vec<(u64, u32)> = queue.iter().collect();
@@ -333,28 +336,28 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn what_is_cancelled_does_not_come_and_the_rest_keeps_its_order(
-            near in prop::collection::vec(0_u64..1 << 22, 0..60),
-            far in prop::collection::vec(0_u64..1 << 34, 0..20),
+        fn cancel_removes_events_and_preserves_order_of_the_rest(
+            next_slot in prop::collection::vec(0_u64..1 << 22, 0..60),
+            overflow in prop::collection::vec(0_u64..1 << 34, 0..20),
             pops in 0_usize..40,
         ) {
             let mut queue = EventQueue::default();
-            for (word, time) in near.iter().chain(&far).enumerate() {
+            for (word, time) in next_slot.iter().chain(&overflow).enumerate() {
                 queue.push(*time, word as u32);
             }
             (0..pops).for_each(|_| _ = queue.pop());
-            let mut left: Vec<(u64, u32)> = queue.iter().filter(|(_, word)| word % 3 != 0).collect();
+            let mut remaining: Vec<(u64, u32)> = queue.iter().filter(|(_, word)| word % 3 != 0).collect();
             queue.cancel(|word| word % 3 == 0);
-            let last = left.iter().map(|(time, _)| *time).max().unwrap_or(1 << 34);
+            let last = remaining.iter().map(|(time, _)| *time).max().unwrap_or(1 << 34);
             queue.push(last, 1_000);
-            left.push((last, 1_000));
-            left.sort_unstable();
-            prop_assert_eq!(iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), left);
+            remaining.push((last, 1_000));
+            remaining.sort_unstable();
+            prop_assert_eq!(iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), remaining);
         }
     }
 
     #[test]
-    fn a_reset_queue_is_empty_and_begins_anew() {
+    fn reset_queue_is_empty_and_reusable() {
         let mut queue = EventQueue::default();
         for time in [5, 1 << 20, 1 << 40] {
             queue.push(time, 1);
@@ -367,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_time_survives_the_packing() {
+    fn maximum_time_round_trips_through_the_queue() {
         let mut queue = EventQueue::default();
         queue.push(u64::MAX, u32::MAX);
         queue.push(u64::MAX - 1, 0);

@@ -1,16 +1,16 @@
 //! A table of numbered slots. Slots are reused together with the memory of their contents.
 
-use crate::contract_types::breach;
+use crate::contract_types::contract_violation;
 use std::ops::{Index, IndexMut};
 
-/// A growing table with a list of free slots. It panics if more than `MOST` slots are needed.
+/// A growing table with a list of free slots. It panics if more than `MAX_CACHED_STEPS` slots are needed.
 #[derive(Debug, Default)]
-pub(crate) struct Slab<T, const MOST: u32 = { u32::MAX }> {
+pub(crate) struct Slab<T, const MAX_SLOTS: u32 = { u32::MAX }> {
     slots: Vec<T>,
     free: Vec<u32>,
 }
 
-impl<T: Default, const MOST: u32> Slab<T, MOST> {
+impl<T: Default, const MAX_SLOTS: u32> Slab<T, MAX_SLOTS> {
     /// Frees every slot and keeps their memory.
     pub(crate) fn reset(&mut self) {
         self.free.clear();
@@ -18,7 +18,7 @@ impl<T: Default, const MOST: u32> Slab<T, MOST> {
     }
 
     /// Returns a free slot. It may still hold what its last user left there.
-    pub(crate) fn claim(&mut self) -> u32 {
+    pub(crate) fn allocate(&mut self) -> u32 {
         if let Some(slot) = self.free.pop() {
             return slot;
         }
@@ -28,8 +28,10 @@ impl<T: Default, const MOST: u32> Slab<T, MOST> {
     #[cold]
     fn grow(&mut self) -> u32 {
         let slot = self.slots.len() as u32;
-        if slot >= MOST {
-            breach(format_args!("more than {MOST} messages are in flight; look for an unbounded send loop"));
+        if slot >= MAX_SLOTS {
+            contract_violation(format_args!(
+                "more than {MAX_SLOTS} messages are in flight; look for an unbounded send loop"
+            ));
         }
         self.slots.push(T::default());
         slot
@@ -58,7 +60,7 @@ impl<T: Default, const MOST: u32> Slab<T, MOST> {
     }
 }
 
-impl<T, const MOST: u32> Index<u32> for Slab<T, MOST> {
+impl<T, const MAX_SLOTS: u32> Index<u32> for Slab<T, MAX_SLOTS> {
     type Output = T;
 
     fn index(&self, slot: u32) -> &T {
@@ -66,7 +68,7 @@ impl<T, const MOST: u32> Index<u32> for Slab<T, MOST> {
     }
 }
 
-impl<T, const MOST: u32> IndexMut<u32> for Slab<T, MOST> {
+impl<T, const MAX_SLOTS: u32> IndexMut<u32> for Slab<T, MAX_SLOTS> {
     fn index_mut(&mut self, slot: u32) -> &mut T {
         &mut self.slots[slot as usize]
     }
@@ -77,22 +79,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slots_are_used_again_and_keep_their_memory() {
+    fn released_slot_is_reused_with_its_allocation() {
         let mut slab: Slab<Vec<u8>> = Slab::default();
-        let (a, b) = (slab.claim(), slab.claim());
+        let (a, b) = (slab.allocate(), slab.allocate());
         assert_ne!(a, b);
         slab[a].extend([1, 2, 3]);
         slab.release(a);
-        let again = slab.claim();
-        assert_eq!((again, slab[again].capacity() >= 3), (a, true));
+        let reused = slab.allocate();
+        assert_eq!((reused, slab[reused].capacity() >= 3), (a, true));
     }
 
     #[test]
-    fn a_reset_slab_hands_out_slots_as_a_new_one_does() {
+    fn reset_slab_allocates_slots_in_the_original_order() {
         let mut slab: Slab<u8> = Slab::default();
-        let first: Vec<u32> = (0..5).map(|_| slab.claim()).collect();
+        let first: Vec<u32> = (0..5).map(|_| slab.allocate()).collect();
         slab.release(3);
         slab.reset();
-        assert_eq!((0..5).map(|_| slab.claim()).collect::<Vec<_>>(), first);
+        assert_eq!((0..5).map(|_| slab.allocate()).collect::<Vec<_>>(), first);
     }
 }

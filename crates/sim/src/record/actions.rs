@@ -1,106 +1,120 @@
-//! The story of a run: what happened, written as acts of a timeline that repeat it without random draws.
+//! The action log: a run written as timeline actions that reproduce it without random draws.
 //!
-//! Shrinking needs it, because a smaller run cannot refer to the random draws of a seed. Faults of the nemesis are
-//! recorded with the nodes that they hit, swizzles and flaps as the clogs and cuts that they caused, and the settle
-//! phase as the faults that it ended and the nodes that it restarted. The story also contains the election timers that
-//! fired, the requests of clients, and the fate of every message. It does not contain how long syncs took, what crashes
-//! left on disks, and how fast clocks ran. A run has a story only if its settings ask for one.
+//! Shrinking needs it, because a smaller run cannot reuse the random draws of a seed. Nemesis faults
+//! are recorded with the nodes they hit, swizzles and flaps as the clogs and cuts they caused, and
+//! the recovery phase as the faults it ended and the nodes it restarted. The log also has election
+//! timeouts, client requests and the outcome of every message. It omits sync latencies, the records
+//! that survived crashes, and clock rates. It is recorded only if the run's settings enable it.
 
-use crate::net::network::Fate;
+use crate::net::network::SendOutcome;
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Command, Nanos, NodeId, Term};
-use whitewater_scenario::plan::{Act, Ask, Due, Interference, MessagePick, Target, TimelineAct};
+use whitewater_scenario::plan::{
+    Action, Interference, MessageFilter, ScriptedRequest, Target, TimelineEntry, Trigger,
+};
 
-/// The acts that make a run happen again without random draws.
+#[doc(hidden)]
+pub use crate::compat::actions::*;
+
+/// The actions that reproduce a run without random draws.
 #[derive(Clone, Debug, Default)]
-pub struct Story {
-    /// What was done to the cluster, in the order in which it was done.
-    pub acts: Vec<TimelineAct>,
+pub struct ActionLog {
+    /// The actions applied to the cluster, in order.
+    pub acts: Vec<TimelineEntry>,
     /// The election timers that fired.
-    pub timeouts: Vec<TimelineAct>,
-    /// What clients asked nodes for.
-    pub requests: Vec<TimelineAct>,
-    /// How long each message travelled, and which messages were lost or duplicated by chance. Each act picks its
-    /// message by number, so all of them are due at time 0.
-    pub messages: Vec<TimelineAct>,
+    pub timeouts: Vec<TimelineEntry>,
+    /// The client requests that reached a node.
+    pub requests: Vec<TimelineEntry>,
+    /// The delay, random loss or duplication of each message. Each action selects its message by
+    /// ordinal, so all of them are due at time 0.
+    pub messages: Vec<TimelineEntry>,
     /// How many messages there were for each kind, sender, receiver and term.
-    sent: BTreeMap<(Kind, NodeId, NodeId, Term), u32>,
+    sent_counts: BTreeMap<(Kind, NodeId, NodeId, Term), u32>,
     /// The serial of the last command of each session.
-    asked: BTreeMap<u32, u64>,
+    last_serials: BTreeMap<u32, u64>,
 }
 
-impl Story {
-    /// Adds an act that is done to the cluster.
-    pub(crate) fn tell(&mut self, now: Nanos, act: Act, lasts: Option<Nanos>) {
-        self.acts.push(TimelineAct { lasts, ..at(now, act) });
+impl ActionLog {
+    /// Records an action applied to the cluster.
+    pub(crate) fn record_action(&mut self, now: Nanos, action: Action, duration: Option<Nanos>) {
+        self.acts.push(TimelineEntry { lasts: duration, ..action_at(now, action) });
     }
 
     /// Adds an election timer that was due at `due` and that its process handles now.
-    pub(crate) fn times_out(&mut self, due: Nanos, node: NodeId) {
-        self.timeouts.push(at(due, Act::Timeout(Target::node(node))));
+    pub(crate) fn record_timeout(&mut self, due: Nanos, node: NodeId) {
+        self.timeouts.push(action_at(due, Action::Timeout(Target::node(node))));
     }
 
     /// Adds a request that reaches a process.
-    pub(crate) fn asks(&mut self, now: Nanos, node: NodeId, command: Command, operation: Operation) {
-        let last = self.asked.insert(command.client(), command.serial());
-        let ask = match last {
-            Some(serial) if serial == command.serial() => Ask::Again,
+    pub(crate) fn record_request(
+        &mut self,
+        now: Nanos,
+        node: NodeId,
+        command: Command,
+        operation: Operation,
+    ) {
+        let last = self.last_serials.insert(command.client(), command.serial());
+        let request = match last {
+            Some(serial) if serial == command.serial() => ScriptedRequest::Again,
+            // A delayed copy of an older request cannot be scripted: only the latest can be retried.
             Some(serial) if serial > command.serial() => return,
-            Some(_) | None => Ask::of(operation),
+            Some(_) | None => ScriptedRequest::from_operation(operation),
         };
-        self.requests.push(at(now, Act::Ask(Target::node(node), command.client() + 1, ask)));
+        self.requests.push(action_at(now, Action::Ask(Target::node(node), command.client() + 1, request)));
     }
 
-    /// Adds the fate of a message that is sent.
+    /// Records the network's outcome for a sent message.
     #[cold]
-    pub(crate) fn sends(
+    pub(crate) fn record_send(
         &mut self,
         from: NodeId,
         to: NodeId,
-        brief: &MessageInfo,
-        fate: Fate,
-        interfered: bool,
+        info: &MessageInfo,
+        outcome: SendOutcome,
+        intercepted: bool,
     ) {
-        let nth = self.sent.entry((brief.kind, from, to, brief.term)).or_insert(0);
+        let nth = self.sent_counts.entry((info.kind, from, to, info.term)).or_insert(0);
         *nth += 1;
-        let pick = MessagePick {
-            kind: Some(brief.kind),
+        let selector = MessageFilter {
+            kind: Some(info.kind),
             from: from.bit(),
             to: to.bit(),
-            term: Some(brief.term),
+            term: Some(info.term),
             nth: Some(*nth),
         };
-        if interfered || brief.kind == Kind::Other || brief.term == 0 {
+        if intercepted || info.kind == Kind::Other || info.term == 0 {
             return;
         }
-        let mut add = |how| self.messages.push(at(0, Act::Intercept(pick, how)));
-        match fate {
-            Fate::Cut => {}
-            Fate::Lost => add(Interference::Drop),
-            Fate::Arrives { delay, copy } => {
+        let mut add =
+            |interference| self.messages.push(action_at(0, Action::Intercept(selector, interference)));
+        match outcome {
+            SendOutcome::Cut => {}
+            SendOutcome::Lost => add(Interference::Drop),
+            SendOutcome::Arrives { delay, duplicate_delay } => {
                 add(Interference::Delay(delay));
-                copy.into_iter().for_each(|copy| add(Interference::Duplicate(copy)));
+                duplicate_delay
+                    .into_iter()
+                    .for_each(|duplicate_delay| add(Interference::Duplicate(duplicate_delay)));
             }
         }
     }
 
-    /// Lets everything that is in force end now, because the settle phase begins. Crashes are left as they are, because
-    /// the story records which nodes restart.
-    pub(crate) fn settles(&mut self, now: Nanos) {
-        for act in self.acts.iter_mut().filter(|act| !act.standing) {
-            let Due::At(time) = act.due else { continue };
-            if act.lasts.is_some_and(|lasts| time.saturating_add(lasts) <= now) {
+    /// Ends all active faults at `now`, when the recovery phase begins. Crashes are left open, because
+    /// restarts are recorded as separate actions.
+    pub(crate) fn end_active_faults(&mut self, now: Nanos) {
+        for action in self.acts.iter_mut().filter(|action| !action.standing) {
+            let Trigger::At(time) = action.due else { continue };
+            if action.lasts.is_some_and(|duration| time.saturating_add(duration) <= now) {
                 continue;
             }
-            let is_crash = matches!(act.act, Act::Crash(_) | Act::CrashAfterEffects(..));
-            act.lasts = (act.act.can_end() && !is_crash).then(|| (now - time).max(1));
+            let is_crash = matches!(action.act, Action::Crash(_) | Action::CrashAfterEffects(..));
+            action.lasts = (action.act.can_end() && !is_crash).then(|| (now - time).max(1));
         }
     }
 }
 
-/// An act at a time.
-fn at(time: Nanos, act: Act) -> TimelineAct {
-    TimelineAct { due: Due::At(time), act, lasts: None, standing: false, note: None }
+fn action_at(time: Nanos, action: Action) -> TimelineEntry {
+    TimelineEntry { due: Trigger::At(time), act: action, lasts: None, standing: false, note: None }
 }

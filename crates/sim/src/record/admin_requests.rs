@@ -1,31 +1,34 @@
-//! What administrators ask nodes for, and how it ends: what a run records and counts about it.
+//! Trace records and counters for admin requests and their outcomes.
 //!
-//! An administrator is outside of the cluster, as clients are. The trace has a record of each request that a node
-//! handles, and one of each outcome that a node reports. These records use kinds of messages with names of their own.
+//! Like clients, the administrator is outside the cluster. The trace has one record for each request
+//! that a node handles and one for each outcome it reports, encoded as specially named messages.
 
 use crate::contract_types::Transferred;
-use crate::record::trace::{Record, What};
+use crate::record::trace::{Record, RecordKind};
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName};
 
-/// What a record of the trace says about an administrator's request.
+#[doc(hidden)]
+pub use crate::compat::admin_requests::*;
+
+/// An admin request or its outcome, as recorded in the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Administered {
+pub enum AdminEvent {
     /// The node is asked to hand leadership over to its `peer`.
     TransferAsked,
     /// The node reports how the transfer to its `peer` has ended.
     TransferEnded(Transferred),
-    /// The node is asked to change the members of the cluster; [`Administered::members`] says to which.
+    /// The node receives a membership change request; [`AdminEvent::members`] gives the target.
     ChangeAsked,
-    /// The node reports that it has committed these members.
+    /// The node reports that the new membership is committed.
     Changed,
-    /// The node does not begin the change now.
+    /// The node rejects the membership change.
     ChangeRefused,
     /// The node is asked to take a snapshot.
     SnapshotAsked,
 }
 
-impl Administered {
+impl AdminEvent {
     const ALL: [Self; 8] = [
         Self::TransferAsked,
         Self::TransferEnded(Transferred::Done),
@@ -37,30 +40,33 @@ impl Administered {
         Self::SnapshotAsked,
     ];
 
-    /// What a record says, if it is about a request of an administrator.
+    /// Decodes a trace record; `None` if it is not an admin event.
     #[must_use]
     pub fn of(record: &Record) -> Option<Self> {
-        // The cause tells these records from messages with the same name, which a step has sent.
-        let (What::Received(Kind::Named(name)) | What::Sent(Kind::Named(name))) = record.what else {
+        // A real message with the same name has a nonzero cause: the step that sent it.
+        let (RecordKind::Received(Kind::Named(name)) | RecordKind::Sent(Kind::Named(name))) = record.what
+        else {
             return None;
         };
-        let mut all = Self::ALL.into_iter();
-        all.find(|one| one.name() == name.text() && one.what() == record.what).filter(|_| record.cause == 0)
+        let mut events = Self::ALL.into_iter();
+        events
+            .find(|event| event.name() == name.text() && event.record_kind() == record.what)
+            .filter(|_| record.cause == 0)
     }
 
-    /// The members in a record that says [`Administered::ChangeAsked`] or [`Administered::Changed`].
+    /// The membership in an [`AdminEvent::ChangeAsked`] or [`AdminEvent::Changed`] record.
     #[must_use]
     pub fn members(record: &Record) -> Membership {
         Membership { voters: u64::from(record.a), outgoing: 0, learners: u64::from(record.b) }
     }
 
-    /// What the trace records.
-    pub(crate) fn what(self) -> What {
+    /// The kind of trace record that encodes this event.
+    pub(crate) fn record_kind(self) -> RecordKind {
         let kind = MessageName::new(self.name()).map_or(Kind::Other, Kind::Named);
         if matches!(self, Self::TransferAsked | Self::ChangeAsked | Self::SnapshotAsked) {
-            What::Received(kind)
+            RecordKind::Received(kind)
         } else {
-            What::Sent(kind)
+            RecordKind::Sent(kind)
         }
     }
 
@@ -78,21 +84,21 @@ impl Administered {
     }
 }
 
-/// How often administrators asked for something, and how it ended. A request may have no outcome, because a node crashes or
-/// the run ends.
+/// Counts of one kind of admin request, by outcome. A request may have no outcome, if the node
+/// crashes or the run ends first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Outcomes {
-    /// Nodes were asked for it.
+pub struct AdminOutcomes {
+    /// Requests received by a node.
     pub asked: u64,
-    /// It was done.
+    /// Requests that completed.
     pub done: u64,
-    /// A node has begun it and given it up.
+    /// Requests that a node started and then aborted.
     pub gave_up: u64,
-    /// The node did not try.
+    /// Requests that a node rejected.
     pub refused: u64,
 }
 
-impl Outcomes {
+impl AdminOutcomes {
     fn merge(&mut self, other: &Self) {
         self.asked += other.asked;
         self.done += other.done;
@@ -101,28 +107,28 @@ impl Outcomes {
     }
 }
 
-/// What administrators asked for, in one run or in many.
+/// Counts of admin requests, for one run or many.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Orders {
-    /// Transfers of leadership. They are done when another node has taken over.
-    pub transfers: Outcomes,
-    /// Changes of the members.
-    pub changes: Outcomes,
+pub struct AdminCounts {
+    /// Leadership transfers. One counts as done when another node has taken over.
+    pub transfers: AdminOutcomes,
+    /// Membership changes.
+    pub changes: AdminOutcomes,
 }
 
-impl Orders {
-    /// Counts what was asked for, or an outcome.
-    pub(crate) fn add(&mut self, administered: Administered) {
-        *match administered {
-            Administered::TransferAsked => &mut self.transfers.asked,
-            Administered::TransferEnded(Transferred::Done) => &mut self.transfers.done,
-            Administered::TransferEnded(Transferred::GaveUp) => &mut self.transfers.gave_up,
-            Administered::TransferEnded(Transferred::Refused) => &mut self.transfers.refused,
-            Administered::ChangeAsked => &mut self.changes.asked,
-            Administered::Changed => &mut self.changes.done,
-            Administered::ChangeRefused => &mut self.changes.refused,
-            // The trace shows what comes of it, as of every other snapshot.
-            Administered::SnapshotAsked => return,
+impl AdminCounts {
+    /// Counts a request or an outcome.
+    pub(crate) fn add(&mut self, event: AdminEvent) {
+        *match event {
+            AdminEvent::TransferAsked => &mut self.transfers.asked,
+            AdminEvent::TransferEnded(Transferred::Done) => &mut self.transfers.done,
+            AdminEvent::TransferEnded(Transferred::GaveUp) => &mut self.transfers.gave_up,
+            AdminEvent::TransferEnded(Transferred::Refused) => &mut self.transfers.refused,
+            AdminEvent::ChangeAsked => &mut self.changes.asked,
+            AdminEvent::Changed => &mut self.changes.done,
+            AdminEvent::ChangeRefused => &mut self.changes.refused,
+            // Not counted: its result appears in the trace like any other snapshot.
+            AdminEvent::SnapshotAsked => return,
         } += 1;
     }
 

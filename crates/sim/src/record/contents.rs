@@ -1,7 +1,7 @@
-//! What records of the trace are about in full: the votes and entries that a disk holds, and what messages carry.
+//! The full data behind trace records: persisted votes and entries, and message contents.
 //!
-//! A record of the trace has room for numbers only. Few observers need more, and copying entries takes time, so a run
-//! keeps contents only if its spectator asks for them.
+//! A trace record holds only numbers. Few observers need more, and copying entries is slow, so a run
+//! keeps contents only if its observer requests them.
 
 use crate::contract_types::HardState;
 use whitewater_check::types::{Entry, Index};
@@ -13,26 +13,26 @@ pub struct Content {
     pub record: usize,
     /// The term and the vote that were written, or that a starting process found on its disk.
     pub hard_state: Option<HardState>,
-    /// The entries that were written, with the index from which on they replace the log.
+    /// The index from which the write replaces the log, and the entries written.
     pub suffix: Option<(Index, Vec<Entry>)>,
-    /// The commit index that a message tells. `None` if it tells none.
+    /// The commit index in a message, if it has one.
     pub commit_index: Option<Index>,
-    /// The entries that a message carries. `None` if it was lost, or if its system does not show them.
+    /// The entries in a message. `None` if it was lost, or if the system does not expose them.
     pub carries: Option<Vec<Entry>>,
 }
 
-/// The contents of a run so far; nothing if no spectator asks for them.
+/// The contents recorded so far; `None` unless an observer requested them.
 #[derive(Debug, Default)]
 pub(crate) struct Contents(Option<Vec<Content>>);
 
 impl Contents {
-    /// Removes all contents. Keeps new ones from now on if `wanted` is true.
-    pub(crate) fn reset(&mut self, wanted: bool) {
-        self.0 = wanted.then(Vec::new);
+    /// Clears the contents, and enables or disables recording.
+    pub(crate) fn reset(&mut self, enabled: bool) {
+        self.0 = enabled.then(Vec::new);
     }
 
     #[inline(always)]
-    pub(crate) fn are_wanted(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.0.is_some()
     }
 
@@ -43,9 +43,9 @@ impl Contents {
         }
     }
 
-    /// Adds the entries of the message that the last content is about.
+    /// Attaches a message's entries to the most recent content.
     #[cold]
-    pub(crate) fn carries(&mut self, entries: Option<Vec<Entry>>) {
+    pub(crate) fn attach_entries(&mut self, entries: Option<Vec<Entry>>) {
         if let Some(last) = self.0.as_mut().and_then(|contents| contents.last_mut()) {
             last.carries = entries;
         }

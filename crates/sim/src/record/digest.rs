@@ -16,9 +16,9 @@ impl Default for Digest {
 impl Digest {
     /// Adds two words to the digest.
     pub(crate) fn absorb(&mut self, a: u64, b: u64) {
-        let left = self.0 ^ a.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let wide = u128::from(left) * u128::from(b ^ 0xa409_3822_299f_31d0);
-        self.0 = (wide as u64 ^ (wide >> 64) as u64).wrapping_add(left.rotate_left(29));
+        let mixed = self.0 ^ a.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let product = u128::from(mixed) * u128::from(b ^ 0xa409_3822_299f_31d0);
+        self.0 = (product as u64 ^ (product >> 64) as u64).wrapping_add(mixed.rotate_left(29));
     }
 
     /// The digest of everything that was added.
@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn every_word_its_place_and_the_length_matter() {
+    fn digest_depends_on_values_order_and_length() {
         let base = digest(&[(1, 2), (3, 4)]);
         for other in [
             &[(1, 2), (4, 3)][..],
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn no_run_of_zeroes_gets_stuck() {
+    fn zero_inputs_of_different_lengths_give_distinct_digests() {
         let digests: Vec<u64> = (0..100).map(|n| digest(&vec![(0, 0); n])).collect();
         let distinct: std::collections::BTreeSet<_> = digests.iter().collect();
         assert_eq!(distinct.len(), digests.len());

@@ -1,6 +1,6 @@
-//! Gauges: they take the values of the measures during a run.
+//! Gauges collect a run's metrics, such as election time and commit latency.
 //!
-//! They only observe. They stop when the cluster settles, so that a measure covers only the time of faults.
+//! They only observe. They stop when recovery begins, so metrics cover only the fault phase.
 
 use whitewater_check::observe::{Kind, MessageInfo, Role};
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -10,60 +10,60 @@ use whitewater_scenario::measure::{Histogram, Measure};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Gauges {
     values: [Histogram; Measure::COUNT],
-    resting: bool,
+    stopped: bool,
     /// When a node first became a candidate since the last leader was elected.
-    candidacy: Option<Nanos>,
-    /// When the last leader crashed, and its term, until a node hears a later leader.
-    crashed: Option<(Nanos, Term)>,
-    /// Which nodes have heard the new leader, until all live nodes have.
-    succession: Option<Succession>,
+    election_started_at: Option<Nanos>,
+    /// The time and term of the last leader crash, until a node hears from a later leader.
+    leader_crash: Option<(Nanos, Term)>,
+    /// Tracks which nodes have heard from the new leader, until all live nodes have.
+    failover: Option<Failover>,
     /// Since when clients have waited without any answer.
     waiting_since: Option<Nanos>,
-    /// Only longer waits count.
-    patience: Nanos,
+    /// Client waits longer than this count as unavailability.
+    unavailability_threshold: Nanos,
 }
 
 /// The change from a crashed leader to the next one.
 #[derive(Clone, Copy, Debug)]
-struct Succession {
+struct Failover {
     /// When the old leader crashed.
     since: Nanos,
     /// The term of the new leader.
     term: Term,
-    /// The new leader and the nodes that have heard it, as bits.
-    heard: u64,
+    /// Bitmask of the new leader and the nodes that have heard from it.
+    informed_nodes: u64,
 }
 
 impl Gauges {
-    /// Forgets all values and keeps their memory. Only waits of clients that are longer than `patience` count.
-    pub(crate) fn reset(&mut self, patience: Nanos) {
+    /// Clears all values but keeps their allocations. Client waits longer than `unavailability_threshold` count as
+    /// unavailability.
+    pub(crate) fn reset(&mut self, unavailability_threshold: Nanos) {
         let mut values = std::mem::take(&mut self.values);
         values.iter_mut().for_each(Histogram::clear);
-        *self = Self { values, patience, ..Self::default() };
+        *self = Self { values, unavailability_threshold, ..Self::default() };
     }
 
     /// The values of a measure.
-    pub(crate) fn of(&self, measure: Measure) -> &Histogram {
+    pub(crate) fn histogram(&self, measure: Measure) -> &Histogram {
         &self.values[measure as usize]
     }
 
-    /// Ends the measurement, because the time of faults is over. `answers` is the number of answers until now.
-    pub(crate) fn rest(&mut self, now: Nanos, answers: u64) {
-        self.waited(now);
+    /// Stops measuring at the end of the fault phase. `answers` is the number of responses so far.
+    pub(crate) fn stop(&mut self, now: Nanos, answers: u64) {
+        self.record_unavailability(now);
         let per_second = (u128::from(answers) * 1_000_000_000).checked_div(u128::from(now));
         self.add(Measure::Throughput, per_second.unwrap_or(0) as u64);
-        self.resting = true;
+        self.stopped = true;
     }
 
-    /// Notes the new role of a node.
-    pub(crate) fn became(&mut self, role: Role, now: Nanos) {
+    pub(crate) fn on_role_change(&mut self, role: Role, now: Nanos) {
         match role {
             Role::Follower => {}
             Role::Candidate => {
-                self.candidacy.get_or_insert(now);
+                self.election_started_at.get_or_insert(now);
             }
             Role::Leader => {
-                if let Some(since) = self.candidacy.take() {
+                if let Some(since) = self.election_started_at.take() {
                     self.add(Measure::ElectionTime, now - since);
                 }
             }
@@ -71,70 +71,71 @@ impl Gauges {
     }
 
     /// Notes that the leader of `term` has crashed.
-    pub(crate) fn leader_crashed(&mut self, term: Term, now: Nanos) {
-        if self.crashed.is_none_or(|(_, earlier)| term > earlier) {
-            self.crashed = Some((now, term));
+    pub(crate) fn on_leader_crash(&mut self, term: Term, now: Nanos) {
+        if self.leader_crash.is_none_or(|(_, crashed_term)| term > crashed_term) {
+            self.leader_crash = Some((now, term));
         }
     }
 
     /// Notes that a node has received a message. `live` returns the nodes that are up, as bits.
     #[inline]
-    pub(crate) fn received(
+    pub(crate) fn on_message(
         &mut self,
-        brief: &MessageInfo,
+        info: &MessageInfo,
         (from, to): (NodeId, NodeId),
         now: Nanos,
         live: impl FnOnce() -> u64,
     ) {
-        if brief.kind != Kind::AppendEntries {
+        if info.kind != Kind::AppendEntries {
             return;
         }
-        if let Some((since, term)) = self.crashed.filter(|(_, term)| brief.term > *term) {
-            self.crashed = None;
+        if let Some((since, term)) = self.leader_crash.filter(|(_, term)| info.term > *term) {
+            self.leader_crash = None;
             self.add(Measure::FailoverTime, now - since);
-            let since = self.succession.map_or(since, |begun| begun.since);
-            self.succession = Some(Succession { since, term, heard: 0 });
+            // If a new leader crashed before all nodes knew it, keep measuring from the first crash.
+            let since = self.failover.map_or(since, |failover| failover.since);
+            self.failover = Some(Failover { since, term, informed_nodes: 0 });
         }
-        if self.succession.is_some() {
-            self.succeeds(brief.term, from.bit() | to.bit(), now, live);
+        if self.failover.is_some() {
+            self.mark_informed(info.term, from.bit() | to.bit(), now, live);
         }
     }
 
-    /// Notes that these nodes know the leader of `term`. One of them is that leader.
-    fn succeeds(&mut self, term: Term, these: u64, now: Nanos, live: impl FnOnce() -> u64) {
-        let Some(succession) = self.succession.as_mut().filter(|begun| term >= begun.term) else { return };
-        if term > succession.term {
-            (succession.term, succession.heard) = (term, 0);
+    /// Records that `nodes`, which include the leader of `term`, know that leader.
+    fn mark_informed(&mut self, term: Term, nodes: u64, now: Nanos, live: impl FnOnce() -> u64) {
+        let Some(failover) = self.failover.as_mut().filter(|failover| term >= failover.term) else { return };
+        if term > failover.term {
+            (failover.term, failover.informed_nodes) = (term, 0);
         }
-        succession.heard |= these;
-        let (since, heard) = (succession.since, succession.heard);
-        if live() & !heard == 0 {
-            self.succession = None;
+        failover.informed_nodes |= nodes;
+        let (since, informed_nodes) = (failover.since, failover.informed_nodes);
+        if live() & !informed_nodes == 0 {
+            self.failover = None;
             self.add(Measure::ReplacementTime, now - since);
         }
     }
 
-    /// Notes that a client asks for a new operation.
+    /// Records that a client starts an operation.
     #[inline]
-    pub(crate) fn asked(&mut self, now: Nanos) {
+    pub(crate) fn on_request(&mut self, now: Nanos) {
         self.waiting_since.get_or_insert(now);
     }
 
-    /// Notes the answer to an operation that began at `invoked`. `waiting` other operations are still open.
-    pub(crate) fn answered(&mut self, invoked: Nanos, waiting: u32, now: Nanos) {
-        self.add(Measure::CommitLatency, now - invoked);
-        self.waited(now);
-        self.waiting_since = (waiting > 0).then_some(now);
+    /// Records the response to an operation started at `invoked_at`. `pending` others are still pending.
+    pub(crate) fn on_response(&mut self, invoked_at: Nanos, pending: u32, now: Nanos) {
+        self.add(Measure::CommitLatency, now - invoked_at);
+        self.record_unavailability(now);
+        self.waiting_since = (pending > 0).then_some(now);
     }
 
-    fn waited(&mut self, now: Nanos) {
-        if let Some(since) = self.waiting_since.filter(|since| now - since > self.patience) {
+    fn record_unavailability(&mut self, now: Nanos) {
+        if let Some(since) = self.waiting_since.filter(|since| now - since > self.unavailability_threshold) {
             self.add(Measure::Unavailability, now - since);
         }
     }
 
     fn add(&mut self, measure: Measure, value: u64) {
-        if !self.resting {
+        if !self.stopped {
             self.values[measure as usize].add(value);
         }
     }
@@ -144,60 +145,60 @@ impl Gauges {
 mod tests {
     use super::*;
 
-    fn gauges() -> Gauges {
+    fn new_gauges() -> Gauges {
         let mut gauges = Gauges::default();
         gauges.reset(150);
         gauges
     }
 
-    /// A node hears n1, which leads `term`, while n1 to n4 are up.
-    fn hears(gauges: &mut Gauges, kind: Kind, term: Term, to: u8, now: Nanos) {
-        let brief = MessageInfo { kind, term, ..MessageInfo::default() };
-        gauges.received(&brief, (NodeId(0), NodeId(to)), now, || 0b1111);
+    /// Delivers a message from n1, the leader of `term`, while n1 to n4 are up.
+    fn receive(gauges: &mut Gauges, kind: Kind, term: Term, to: u8, now: Nanos) {
+        let info = MessageInfo { kind, term, ..MessageInfo::default() };
+        gauges.on_message(&info, (NodeId(0), NodeId(to)), now, || 0b1111);
     }
 
-    fn values(gauges: &Gauges, measure: Measure) -> (u64, Option<u64>) {
-        (gauges.of(measure).count(), gauges.of(measure).greatest())
-    }
-
-    #[test]
-    fn an_election_takes_from_the_first_candidacy_to_the_leader() {
-        let mut gauges = gauges();
-        gauges.became(Role::Candidate, 10);
-        gauges.became(Role::Candidate, 25);
-        gauges.became(Role::Leader, 40);
-        gauges.became(Role::Leader, 90);
-        assert_eq!(values(&gauges, Measure::ElectionTime), (1, Some(30)));
+    fn count_and_max(gauges: &Gauges, measure: Measure) -> (u64, Option<u64>) {
+        (gauges.histogram(measure).count(), gauges.histogram(measure).max())
     }
 
     #[test]
-    fn a_failover_takes_until_a_later_leader_is_heard() {
-        let mut gauges = gauges();
-        gauges.leader_crashed(3, 100);
+    fn election_time_spans_first_candidacy_to_elected_leader() {
+        let mut gauges = new_gauges();
+        gauges.on_role_change(Role::Candidate, 10);
+        gauges.on_role_change(Role::Candidate, 25);
+        gauges.on_role_change(Role::Leader, 40);
+        gauges.on_role_change(Role::Leader, 90);
+        assert_eq!(count_and_max(&gauges, Measure::ElectionTime), (1, Some(30)));
+    }
+
+    #[test]
+    fn failover_time_ends_at_first_append_from_a_later_term() {
+        let mut gauges = new_gauges();
+        gauges.on_leader_crash(3, 100);
         for (kind, term, now) in [
             (Kind::AppendEntries, 3, 110),
             (Kind::RequestVote, 4, 120),
             (Kind::AppendEntries, 4, 130),
             (Kind::AppendEntries, 4, 140),
         ] {
-            hears(&mut gauges, kind, term, 1, now);
+            receive(&mut gauges, kind, term, 1, now);
         }
-        assert_eq!(values(&gauges, Measure::FailoverTime), (1, Some(30)));
+        assert_eq!(count_and_max(&gauges, Measure::FailoverTime), (1, Some(30)));
     }
 
     #[test]
-    fn an_older_leader_that_crashes_later_does_not_count() {
-        let mut gauges = gauges();
-        gauges.leader_crashed(3, 100);
-        gauges.leader_crashed(2, 110);
-        hears(&mut gauges, Kind::AppendEntries, 4, 1, 150);
-        assert_eq!(values(&gauges, Measure::FailoverTime), (1, Some(50)));
+    fn stale_leader_crash_does_not_restart_failover_time() {
+        let mut gauges = new_gauges();
+        gauges.on_leader_crash(3, 100);
+        gauges.on_leader_crash(2, 110);
+        receive(&mut gauges, Kind::AppendEntries, 4, 1, 150);
+        assert_eq!(count_and_max(&gauges, Measure::FailoverTime), (1, Some(50)));
     }
 
     #[test]
-    fn a_replacement_takes_until_every_live_node_has_heard_one_later_leader() {
-        let mut gauges = gauges();
-        gauges.leader_crashed(3, 100);
+    fn replacement_time_ends_when_all_live_nodes_know_the_new_leader() {
+        let mut gauges = new_gauges();
+        gauges.on_leader_crash(3, 100);
         for (kind, term, to, now) in [
             (Kind::AppendEntries, 3, 1, 110),
             (Kind::AppendEntries, 4, 1, 120),
@@ -206,47 +207,47 @@ mod tests {
             (Kind::AppendEntries, 4, 3, 150),
             (Kind::AppendEntries, 5, 3, 160),
         ] {
-            hears(&mut gauges, kind, term, to, now);
-            assert_eq!(values(&gauges, Measure::ReplacementTime), (0, None), "at {now}");
+            receive(&mut gauges, kind, term, to, now);
+            assert_eq!(count_and_max(&gauges, Measure::ReplacementTime), (0, None), "at {now}");
         }
-        hears(&mut gauges, Kind::AppendEntries, 5, 1, 170);
-        hears(&mut gauges, Kind::AppendEntries, 5, 1, 180);
-        assert_eq!(values(&gauges, Measure::ReplacementTime), (1, Some(70)));
+        receive(&mut gauges, Kind::AppendEntries, 5, 1, 170);
+        receive(&mut gauges, Kind::AppendEntries, 5, 1, 180);
+        assert_eq!(count_and_max(&gauges, Measure::ReplacementTime), (1, Some(70)));
     }
 
     #[test]
-    fn a_leader_that_crashes_before_everybody_has_heard_it_replaces_nobody() {
-        let mut gauges = gauges();
-        gauges.leader_crashed(3, 100);
-        hears(&mut gauges, Kind::AppendEntries, 4, 1, 120);
-        gauges.leader_crashed(4, 130);
+    fn replacement_time_continues_if_new_leader_crashes_early() {
+        let mut gauges = new_gauges();
+        gauges.on_leader_crash(3, 100);
+        receive(&mut gauges, Kind::AppendEntries, 4, 1, 120);
+        gauges.on_leader_crash(4, 130);
         for (to, now) in [(1, 210), (2, 220), (3, 230)] {
-            hears(&mut gauges, Kind::AppendEntries, 5, to, now);
+            receive(&mut gauges, Kind::AppendEntries, 5, to, now);
         }
-        assert_eq!(values(&gauges, Measure::ReplacementTime), (1, Some(130)));
-        assert_eq!(values(&gauges, Measure::FailoverTime), (2, Some(80)));
+        assert_eq!(count_and_max(&gauges, Measure::ReplacementTime), (1, Some(130)));
+        assert_eq!(count_and_max(&gauges, Measure::FailoverTime), (2, Some(80)));
     }
 
     #[test]
-    fn only_long_waits_of_clients_are_unavailability() {
-        let mut gauges = gauges();
-        gauges.asked(0);
-        gauges.answered(0, 1, 100);
-        gauges.answered(0, 0, 400);
-        gauges.asked(1_000);
-        gauges.answered(1_000, 0, 1_010);
-        assert_eq!(values(&gauges, Measure::Unavailability), (1, Some(300)));
-        assert_eq!(values(&gauges, Measure::CommitLatency), (3, Some(400)));
+    fn only_waits_above_threshold_count_as_unavailability() {
+        let mut gauges = new_gauges();
+        gauges.on_request(0);
+        gauges.on_response(0, 1, 100);
+        gauges.on_response(0, 0, 400);
+        gauges.on_request(1_000);
+        gauges.on_response(1_000, 0, 1_010);
+        assert_eq!(count_and_max(&gauges, Measure::Unavailability), (1, Some(300)));
+        assert_eq!(count_and_max(&gauges, Measure::CommitLatency), (3, Some(400)));
     }
 
     #[test]
-    fn nothing_is_measured_once_the_cluster_settles() {
-        let mut gauges = gauges();
-        gauges.asked(500_000_000);
-        gauges.rest(2_000_000_000, 7);
-        gauges.answered(500_000_000, 0, 3_000_000_000);
-        assert_eq!(values(&gauges, Measure::Unavailability), (1, Some(1_500_000_000)));
-        assert_eq!(values(&gauges, Measure::CommitLatency), (0, None));
-        assert_eq!(values(&gauges, Measure::Throughput), (1, Some(3)));
+    fn gauges_record_nothing_after_the_fault_phase() {
+        let mut gauges = new_gauges();
+        gauges.on_request(500_000_000);
+        gauges.stop(2_000_000_000, 7);
+        gauges.on_response(500_000_000, 0, 3_000_000_000);
+        assert_eq!(count_and_max(&gauges, Measure::Unavailability), (1, Some(1_500_000_000)));
+        assert_eq!(count_and_max(&gauges, Measure::CommitLatency), (0, None));
+        assert_eq!(count_and_max(&gauges, Measure::Throughput), (1, Some(3)));
     }
 }

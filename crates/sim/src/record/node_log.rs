@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 use whitewater_check::types::At;
-use whitewater_scenario::scenario::steers;
+use whitewater_scenario::scenario::is_terminal_control;
 
-/// Longer lines are cut.
+/// Longer lines are truncated.
 const MAX_LINE_CHARS: usize = 2_000;
 
 /// A step that logs more loses its oldest lines.
@@ -53,7 +53,7 @@ impl NodeLog {
     /// Adds each non-blank line of `text`.
     #[cold]
     pub(crate) fn add(&mut self, at: At, record: usize, text: &str) {
-        for text in text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(sanitized) {
+        for text in text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(sanitize) {
             self.bytes += text.len() + LINE_OVERHEAD;
             self.lines.push_back(LogLine { at, record, text });
             if let Some(oldest) = self.lines.len().checked_sub(MAX_STEP_LINES + 1)
@@ -77,10 +77,10 @@ impl NodeLog {
 }
 
 /// Cuts a line to its max length and replaces the characters that could control a terminal.
-fn sanitized(line: &str) -> String {
+fn sanitize(line: &str) -> String {
     let mut chars = line.chars().map(|c| match c {
         '\t' => ' ',
-        c if steers(c) => char::REPLACEMENT_CHARACTER,
+        c if is_terminal_control(c) => char::REPLACEMENT_CHARACTER,
         c => c,
     });
     let mut text: String = chars.by_ref().take(MAX_LINE_CHARS).collect();
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_split_cut_and_sanitized() {
+    fn lines_are_split_truncated_and_sanitized() {
         let mut log = NodeLog::default();
         add(&mut log, 1, "a\tb\r\n\n\x1b[2J\u{202e}c");
         add(&mut log, 2, &"é".repeat(MAX_LINE_CHARS + 1));
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_noisy_step_keeps_its_last_lines_and_spares_other_steps() {
+    fn step_over_line_limit_drops_only_its_own_oldest_lines() {
         let mut log = NodeLog::default();
         add(&mut log, 1, "quiet");
         (1..=500).for_each(|line| add(&mut log, 2, &line.to_string()));
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_log_keeps_its_last_steps() {
+    fn log_over_byte_limit_drops_oldest_lines() {
         let mut log = NodeLog { bytes: MAX_RUN_BYTES - 3 * LINE_OVERHEAD, ..NodeLog::default() };
         (1..=9).for_each(|step| add(&mut log, step, &step.to_string()));
         assert!(log.lines().map(|line| &line.text).eq(["[earlier lines omitted] 8", "9"]), "{log:?}");

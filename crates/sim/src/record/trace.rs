@@ -9,9 +9,12 @@ use whitewater_scenario::plan::Direction;
 
 pub use crate::record::node_log::{LogLine, NodeLog};
 
-/// What a record is about.
+#[doc(hidden)]
+pub use crate::compat::trace::*;
+
+/// The kind of a trace record. Each variant documents how it uses the record's `a` and `b` fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum RecordKind {
     /// The process started from its disk, with a log up to index `a`. A snapshot covered the first `b` entries.
     Started,
     /// The election timer fired.
@@ -26,15 +29,15 @@ pub enum What {
     Durable,
     /// A message of `kind` was sent to `peer` and will arrive.
     Sent(Kind),
-    /// A message to `peer` was lost by chance.
+    /// A message to `peer` was lost at random.
     Lost(Kind),
     /// A message to `peer` was lost because the link was cut.
     Cut(Kind),
     /// A message from `peer` was lost because the link was cut when it arrived.
     Severed(Kind),
-    /// A message to `peer` was dropped by an act.
+    /// A message to `peer` was dropped by a scenario action.
     Dropped(Kind),
-    /// A message to `peer` was held by an act.
+    /// A message to `peer` was held by a scenario action.
     Held(Kind),
     /// A message from `peer` was lost because the process was down when it arrived.
     Missed(Kind),
@@ -73,13 +76,13 @@ pub enum What {
     /// Links were cut in this shape. `a` and `b` are the nodes that the shape names, as the low and the high bits.
     /// `term` and `peer` encode the groups and the size of the cluster.
     Partitioned(Shape),
-    /// Partition `b` of those in force ended, counted from 1, or all if `b` is 0. `a` stay in force.
+    /// Active partition `b`, counted from 1, ended, or all of them if `b` is 0. `a` remain active.
     Healed,
-    /// `a` messages that were held are on their way again.
+    /// `a` held messages were released.
     Released,
-    /// Act `a` of the timeline, counted from 1, was done.
+    /// Timeline action `a`, counted from 1, was executed.
     Act,
-    /// The settle phase began. `a` partitions stay in force.
+    /// The recovery phase began. `a` partitions remain active.
     Settling,
     /// The crash tore a record: `a` of its `b` entries can be read, the last one only in part.
     Torn,
@@ -93,7 +96,7 @@ pub enum What {
     Disk(DiskState),
     /// Messages of the node are held in this direction.
     Clogged(Direction),
-    /// They are no longer held.
+    /// The node's messages are no longer held.
     Unclogged,
     /// From now on the clock runs at `a` parts per million of virtual time.
     ClockRate,
@@ -109,7 +112,7 @@ pub enum What {
     Answered,
 }
 
-impl What {
+impl RecordKind {
     /// The kind of the message that a record is about. `None` for a record that is not about a message.
     #[must_use]
     pub fn message(self) -> Option<Kind> {
@@ -128,7 +131,7 @@ impl What {
 /// The state of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskState {
-    /// It works.
+    /// The disk is healthy.
     Works,
     /// It is stalled: no sync finishes.
     Stalled,
@@ -168,31 +171,31 @@ pub struct Record {
     pub step: u32,
     /// The step that caused it, such as the one that sent the message or set the timer. 0 if there is none.
     pub cause: u32,
-    /// The term of the message or of the node, unless [`What`] says otherwise.
+    /// The term of the message or of the node, unless [`RecordKind`] says otherwise.
     pub term: u32,
-    /// A first detail; see [`What`].
+    /// A first detail; see [`RecordKind`].
     pub a: u32,
-    /// A second detail; see [`What`].
+    /// A second detail; see [`RecordKind`].
     pub b: u32,
     /// The node to which it happened.
     pub node: NodeId,
     /// The other node, if the record is about a message.
     pub peer: NodeId,
-    /// What happened.
-    pub what: What,
+    /// The kind of record.
+    pub what: RecordKind,
 }
 
-/// The value of `b` for a reply if its system does not tell whether it grants or accepts. Otherwise 1 is yes and 0 is
-/// no.
-pub(crate) const UNTOLD: u64 = 2;
+/// The value of `b` in a reply whose system does not report success or failure. Otherwise `b` is 1
+/// for success and 0 for failure.
+pub(crate) const GRANTED_UNKNOWN: u64 = 2;
 
 impl Record {
-    /// For a reply: whether it grants the vote or accepts the entries. `None` if its system does not tell, and for a
-    /// record that is not about a reply.
+    /// Whether a reply grants the vote or accepts the entries. `None` if the system does not report
+    /// it, or if the record is not a reply.
     #[must_use]
     pub fn granted(&self) -> Option<bool> {
         let is_reply = matches!(self.what.message(), Some(Kind::RequestVoteReply | Kind::AppendEntriesReply));
-        (is_reply && u64::from(self.b) != UNTOLD).then_some(self.b == 1)
+        (is_reply && u64::from(self.b) != GRANTED_UNKNOWN).then_some(self.b == 1)
     }
 }
 
@@ -209,34 +212,34 @@ pub enum Keep {
 /// The trace of one run.
 #[derive(Debug, Default)]
 pub(crate) struct Trace {
-    keep: Keep,
+    retention: Keep,
     records: Vec<Record>,
 }
 
 impl Trace {
-    /// Removes all records but not their memory. The next run keeps this much.
-    pub(crate) fn reset(&mut self, keep: Keep) {
-        self.keep = keep;
+    /// Clears the records, keeping their allocation, and sets the retention for the next run.
+    pub(crate) fn reset(&mut self, retention: Keep) {
+        self.retention = retention;
         self.records.clear();
     }
 
-    /// Keeps this much from now on. `Keep::Nothing` also removes all records. Returns the setting until now.
-    pub(crate) fn keep(&mut self, keep: Keep) -> Keep {
-        if keep == Keep::Nothing {
+    /// Changes the retention and returns the previous one. `Keep::Nothing` also clears the records.
+    pub(crate) fn set_retention(&mut self, set_retention: Keep) -> Keep {
+        if set_retention == Keep::Nothing {
             self.records.clear();
         }
-        std::mem::replace(&mut self.keep, keep)
+        std::mem::replace(&mut self.retention, set_retention)
     }
 
     /// Returns true if records are kept.
-    pub(crate) fn is_on(&self) -> bool {
-        self.keep != Keep::Nothing
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.retention != Keep::Nothing
     }
 
     /// Adds a record of something that happened at `at`.
     #[inline(always)]
-    pub(crate) fn note(&mut self, at: At, what: What, detail: Detail) {
-        if self.keep == Keep::Nothing {
+    pub(crate) fn record(&mut self, at: At, kind: RecordKind, detail: Detail) {
+        if self.retention == Keep::Nothing {
             return;
         }
         let Detail { cause, peer, term, a, b } = detail;
@@ -244,12 +247,12 @@ impl Trace {
             time: at.time,
             step: at.step,
             cause,
-            term: narrow(term),
-            a: narrow(a),
-            b: narrow(b),
+            term: saturate_to_u32(term),
+            a: saturate_to_u32(a),
+            b: saturate_to_u32(b),
             node: at.node,
             peer,
-            what,
+            what: kind,
         });
     }
 
@@ -269,7 +272,7 @@ pub(crate) struct Detail {
     pub b: Index,
 }
 
-fn narrow(value: u64) -> u32 {
+fn saturate_to_u32(value: u64) -> u32 {
     value.min(u64::from(u32::MAX)) as u32
 }
 
@@ -277,8 +280,8 @@ fn narrow(value: u64) -> u32 {
 mod tests {
     use super::*;
 
-    fn note(trace: &mut Trace, step: u32) {
-        trace.note(At { time: 0, step, node: NodeId(0) }, What::Applied, Detail::default());
+    fn add_record(trace: &mut Trace, step: u32) {
+        trace.record(At { time: 0, step, node: NodeId(0) }, RecordKind::Applied, Detail::default());
     }
 
     #[test]
@@ -287,12 +290,12 @@ mod tests {
     }
 
     #[test]
-    fn a_trace_keeps_everything_or_nothing() {
+    fn trace_keeps_records_only_when_enabled() {
         let mut trace = Trace::default();
-        for (keep, kept) in [(Keep::All, vec![1, 2, 3]), (Keep::Nothing, vec![])] {
-            trace.reset(keep);
-            (1..=3).for_each(|step| note(&mut trace, step));
-            assert_eq!(trace.records().iter().map(|record| record.step).collect::<Vec<_>>(), kept);
+        for (retention, expected) in [(Keep::All, vec![1, 2, 3]), (Keep::Nothing, vec![])] {
+            trace.reset(retention);
+            (1..=3).for_each(|step| add_record(&mut trace, step));
+            assert_eq!(trace.records().iter().map(|record| record.step).collect::<Vec<_>>(), expected);
         }
     }
 }

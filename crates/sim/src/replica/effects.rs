@@ -5,20 +5,20 @@
 mod metadata;
 mod reports;
 
-use crate::contract_types::{Alarm, HardState, NotLeader, Snapshot, StateName, Timer, breach};
+use crate::contract_types::{HardState, NotLeader, Snapshot, StateName, Timer, TimerId, contract_violation};
 use crate::environment::Environment;
-use crate::environment::MOST_ENTRIES;
+use crate::environment::MAX_ENTRIES;
 use crate::net::payloads::Payloads;
-use crate::net::payloads::Sent;
-use crate::node::process::Effect;
+use crate::net::payloads::SentSlots;
+use crate::node::process::DeferredEffect;
 use crate::replica::Replica;
 use std::sync::atomic::Ordering;
 use std::{fmt, iter};
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 
-/// How many effects of one step may wait for a sync: as many as all logs together may have entries.
-const MOST_WAITING: usize = MOST_ENTRIES as usize;
+/// The maximum number of effects that one step may defer behind a sync.
+const MAX_DEFERRED_EFFECTS: usize = MAX_ENTRIES as usize;
 
 /// A node's interface to its simulated disk, network, timers, state machine and clients.
 ///
@@ -70,13 +70,13 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// If the entries would leave a gap in the log.
     pub fn write(&mut self, hard_state: Option<HardState>, suffix: Option<(Index, &[Entry])>) {
-        match self.turn() {
-            Turn::Now => self.environment.write(self.node, hard_state, suffix),
-            Turn::Later => {
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.write(self.node, hard_state, suffix),
+            EffectTiming::Later => {
                 let suffix = suffix.map(|(from, entries)| (from, entries.to_vec()));
-                self.wait(Effect::Write(Box::new((hard_state, suffix))));
+                self.defer(DeferredEffect::Write(Box::new((hard_state, suffix))));
             }
-            Turn::Never => {}
+            EffectTiming::Never => {}
         }
     }
 
@@ -103,21 +103,21 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// Writes nothing to disk: persist the handle with [`Effects::write_snapshot`] and a sync.
     pub fn capture(&mut self) -> StateName {
-        let name = self.environment.states.name();
-        match self.turn() {
-            Turn::Now => self.environment.capture(self.node, name),
-            Turn::Later => self.wait(Effect::Capture(name)),
-            Turn::Never => {}
+        let handle = self.environment.states.new_handle();
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.capture(self.node, handle),
+            EffectTiming::Later => self.defer(DeferredEffect::Capture(handle)),
+            EffectTiming::Never => {}
         }
-        name
+        handle
     }
 
     /// Like [`Effects::capture`], for a library that hides no-ops from its state machine. The snapshot's
     /// `last_index` may be below the last applied index, provided that no later entry changed the state.
     pub fn capture_ignoring_no_ops(&mut self) -> StateName {
-        let name = self.capture();
-        self.environment.states.ignoring_no_ops.insert(name);
-        name
+        let handle = self.capture();
+        self.environment.states.ignoring_no_ops.insert(handle);
+        handle
     }
 
     /// Like [`Effects::write`], but the record also contains a snapshot. Sync before acknowledging it.
@@ -137,13 +137,13 @@ impl<'w, R: Replica> Effects<'w, R> {
         snapshot: Snapshot,
         suffix: Option<(Index, &[Entry])>,
     ) {
-        match self.turn() {
-            Turn::Now => self.environment.write_snapshot(self.node, hard_state, snapshot, suffix),
-            Turn::Later => {
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.write_snapshot(self.node, hard_state, snapshot, suffix),
+            EffectTiming::Later => {
                 let suffix = suffix.map(|(from, entries)| (from, entries.to_vec()));
-                self.wait(Effect::WriteSnapshot(Box::new((snapshot, (hard_state, suffix)))));
+                self.defer(DeferredEffect::WriteSnapshot(Box::new((snapshot, (hard_state, suffix)))));
             }
-            Turn::Never => {}
+            EffectTiming::Never => {}
         }
     }
 
@@ -156,10 +156,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// If the snapshot's state was never captured.
     pub fn restore(&mut self, snapshot: Snapshot) {
-        match self.turn() {
-            Turn::Now => self.environment.restore(self.node, snapshot),
-            Turn::Later => self.wait(Effect::Restore(snapshot)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.restore(self.node, snapshot),
+            EffectTiming::Later => self.defer(DeferredEffect::Restore(snapshot)),
+            EffectTiming::Never => {}
         }
     }
 
@@ -168,10 +168,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// The call itself returns immediately. The simulator defers the node's remaining effects and queues
     /// incoming events until the fsync completes.
     pub fn sync(&mut self) {
-        match self.turn() {
-            Turn::Now => self.environment.sync(self.node, None),
-            Turn::Later => self.wait(Effect::Sync),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.sync(self.node, None),
+            EffectTiming::Later => self.defer(DeferredEffect::Sync),
+            EffectTiming::Never => {}
         }
     }
 
@@ -181,10 +181,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Later effects do not wait, so hold back votes and acknowledgements until that event. Writes issued
     /// after this call are not covered.
     pub fn sync_async(&mut self, token: u64) {
-        match self.turn() {
-            Turn::Now => self.environment.sync(self.node, Some(token)),
-            Turn::Later => self.wait(Effect::SyncAsync(token)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.sync(self.node, Some(token)),
+            EffectTiming::Later => self.defer(DeferredEffect::SyncAsync(token)),
+            EffectTiming::Never => {}
         }
     }
 
@@ -197,79 +197,81 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// If `to` is the sender or is not in the cluster, or if [`Replica::called`] returns an invalid name.
     pub fn send(&mut self, to: NodeId, message: &R::Message) {
-        let mut brief = R::describe(message);
-        if brief.kind == Kind::Other {
-            brief.kind = R::called(message).map_or(Kind::Other, named);
+        let mut info = R::describe(message);
+        if info.kind == Kind::Other {
+            info.kind = R::called(message).map_or(Kind::Other, kind_for_name);
         }
-        self.send_with(to, &brief, |room| room.clone_from(message));
+        self.send_with(to, &info, |buffer| buffer.clone_from(message));
     }
 
     /// Like [`Effects::send`], with the same durability rules, but builds the message in place to avoid a
     /// copy.
     ///
     /// `write` receives a recycled or default message and must overwrite all of it. It may not be called if
-    /// the message is dropped. `brief` is what [`Replica::describe`] would return. [`Replica::called`] is not
+    /// the message is dropped. `info` is what [`Replica::describe`] would return. [`Replica::called`] is not
     /// consulted, so use [`Kind::Named`] for a custom message type.
     ///
     /// # Panics
     ///
     /// If `to` is the sender or is not in the cluster.
-    pub fn send_with(&mut self, to: NodeId, brief: &MessageInfo, write: impl FnOnce(&mut R::Message)) {
+    pub fn send_with(&mut self, to: NodeId, info: &MessageInfo, write: impl FnOnce(&mut R::Message)) {
         let nodes = self.environment.processes.len();
         if to.slot() >= nodes || to == self.node {
-            breach(format_args!("cannot send to {to}: not one of its peers"));
+            contract_violation(format_args!("cannot send to {to}: not one of its peers"));
         }
-        match self.turn() {
-            Turn::Now => {
-                if let Some(sent) = self.environment.send(self.node, to, brief, None) {
-                    self.payloads.load(sent, write);
-                    if self.environment.contents.are_wanted() {
-                        self.environment.contents.carries(self.payloads.get(sent.slot).and_then(R::entries));
+        match self.effect_timing() {
+            EffectTiming::Now => {
+                if let Some(sent) = self.environment.send(self.node, to, info, None) {
+                    self.payloads.store(sent, write);
+                    if self.environment.contents.is_enabled() {
+                        self.environment
+                            .contents
+                            .attach_entries(self.payloads.get(sent.slot).and_then(R::entries));
                     }
                 }
             }
-            Turn::Later => {
-                let slot = self.environment.envelope(self.node, to, brief);
-                self.payloads.load(Sent { slot, copy: None }, write);
-                self.wait(Effect::Send(slot));
+            EffectTiming::Later => {
+                let slot = self.environment.create_envelope(self.node, to, info);
+                self.payloads.store(SentSlots { slot, duplicate: None }, write);
+                self.defer(DeferredEffect::Send(slot));
             }
-            Turn::Never => {}
+            EffectTiming::Never => {}
         }
     }
 
     /// Starts or resets the election timer. The simulator picks a random timeout at the end of the step,
     /// based on the node's role and term at that point.
     pub fn set_election_timer(&mut self) {
-        match self.turn() {
-            Turn::Now => self.environment.want_election_timer(self.node),
-            Turn::Later => self.wait(Effect::ElectionTimer),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.request_election_timer(self.node),
+            EffectTiming::Later => self.defer(DeferredEffect::ElectionTimer),
+            EffectTiming::Never => {}
         }
     }
 
     /// Starts or resets the interval timer, used for heartbeats or ticks. It fires once, after `delay`
     /// nanoseconds on the node's clock.
     pub fn set_interval_timer(&mut self, delay: Nanos) {
-        match self.turn() {
-            Turn::Now => self.environment.set_timer(self.node, Alarm::INTERVAL, delay),
-            Turn::Later => self.wait(Effect::Timer(Alarm::INTERVAL, delay)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.set_timer(self.node, TimerId::INTERVAL, delay),
+            EffectTiming::Later => self.defer(DeferredEffect::Timer(TimerId::INTERVAL, delay)),
+            EffectTiming::Never => {}
         }
     }
 
     /// Starts or resets the additional timer `id`. It fires once, after `delay` nanoseconds on the node's
     /// clock, and calls [`Replica::timer`].
     pub fn set_timer(&mut self, id: u8, delay: Nanos) {
-        match self.turn() {
-            Turn::Now => self.environment.set_timer(self.node, Alarm::numbered(id), delay),
-            Turn::Later => self.wait(Effect::Timer(Alarm::numbered(id), delay)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.set_timer(self.node, TimerId::custom(id), delay),
+            EffectTiming::Later => self.defer(DeferredEffect::Timer(TimerId::custom(id), delay)),
+            EffectTiming::Never => {}
         }
     }
 
     /// Cancels a timer that was set with [`Effects::set_timer`].
     pub fn stop_timer(&mut self, id: u8) {
-        self.cancel(Alarm::numbered(id));
+        self.cancel(TimerId::custom(id));
     }
 
     /// Cancels the election timer or the interval timer.
@@ -277,11 +279,11 @@ impl<'w, R: Replica> Effects<'w, R> {
         self.cancel(timer.into());
     }
 
-    fn cancel(&mut self, timer: Alarm) {
-        match self.turn() {
-            Turn::Now => self.environment.cancel_timer(self.node, timer),
-            Turn::Later => self.wait(Effect::Cancel(timer)),
-            Turn::Never => {}
+    fn cancel(&mut self, timer: TimerId) {
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.cancel_timer(self.node, timer),
+            EffectTiming::Later => self.defer(DeferredEffect::Cancel(timer)),
+            EffectTiming::Never => {}
         }
     }
 
@@ -291,10 +293,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// gaps. The state machine is volatile, so entries after the snapshot must be applied again after a
     /// restart.
     pub fn apply(&mut self, index: Index, command: Option<Command>) {
-        match self.turn() {
-            Turn::Now => self.environment.apply(self.node, iter::once((index, command))),
-            Turn::Later => self.wait(Effect::Apply(index, command)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.apply(self.node, iter::once((index, command))),
+            EffectTiming::Later => self.defer(DeferredEffect::Apply(index, command)),
+            EffectTiming::Never => {}
         }
     }
 
@@ -302,7 +304,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// [`Effects::apply`] for each, but faster.
     pub fn apply_all(&mut self, first: Index, commands: impl IntoIterator<Item = Option<Command>>) {
         let commands = (first..=Index::MAX).zip(commands);
-        if self.environment.processes[self.node.slot()].is_undisturbed() {
+        if self.environment.processes[self.node.slot()].runs_effects_immediately() {
             return self.environment.apply(self.node, commands);
         }
         commands.for_each(|(index, command)| self.apply(index, command));
@@ -313,20 +315,20 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Only for systems that track client sessions themselves. Not usable with snapshots, which do not store
     /// a system's own sessions.
     pub fn apply_always(&mut self, index: Index, command: Command) {
-        match self.turn() {
-            Turn::Now => self.environment.apply_always(self.node, index, command),
-            Turn::Later => self.wait(Effect::ApplyAlways(index, command)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.apply_always(self.node, index, command),
+            EffectTiming::Later => self.defer(DeferredEffect::ApplyAlways(index, command)),
+            EffectTiming::Never => {}
         }
     }
 
     /// Reports success to the client that sent `command`. Entry `index` must already be committed (durable on
     /// a quorum) and applied on this node.
     pub fn reply(&mut self, command: Command, index: Index) {
-        match self.turn() {
-            Turn::Now => self.environment.reply(self.node, command, index),
-            Turn::Later => self.wait(Effect::Reply(command, index)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.reply(self.node, command, index),
+            EffectTiming::Later => self.defer(DeferredEffect::Reply(command, index)),
+            EffectTiming::Never => {}
         }
     }
 
@@ -339,20 +341,20 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// If the command is not read-only.
     pub fn answer(&mut self, command: Command) {
-        match self.turn() {
-            Turn::Now => self.environment.answer(self.node, command),
-            Turn::Later => self.wait(Effect::Answer(command)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.answer_read(self.node, command),
+            EffectTiming::Later => self.defer(DeferredEffect::Answer(command)),
+            EffectTiming::Never => {}
         }
     }
 
     /// Stops the node until the simulator restarts it. Its memory and the remaining effects of this step are
     /// lost. Does not sync.
     pub fn halt(&mut self) {
-        match self.turn() {
-            Turn::Now => self.environment.halt(self.node),
-            Turn::Later => self.wait(Effect::Halt),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.halt(self.node),
+            EffectTiming::Later => self.defer(DeferredEffect::Halt),
+            EffectTiming::Never => {}
         }
     }
 
@@ -360,7 +362,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     #[must_use]
     pub fn clock(&self) -> Nanos {
         self.environment.clock_read.store(true, Ordering::Relaxed);
-        self.environment.processes[self.node.slot()].clock.shows(self.environment.now)
+        self.environment.processes[self.node.slot()].clock.read(self.environment.now)
     }
 
     /// The number of the current step.
@@ -375,7 +377,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// `line` is formatted only when a run is displayed: `effects.log(format_args!("term {term}"))`.
     pub fn log(&mut self, line: impl fmt::Display) {
         if self.is_logging() {
-            self.environment.note_log(self.node, &line.to_string());
+            self.environment.record_log(self.node, &line.to_string());
         }
     }
 
@@ -387,47 +389,47 @@ impl<'w, R: Replica> Effects<'w, R> {
 
     /// Marks this step as affected by a planted bug. Used to test that explanations blame the right step.
     /// Does not affect the run.
-    pub fn mistaken(&mut self) {
-        self.environment.mistaken(self.node);
+    pub fn mark_bug_triggered(&mut self) {
+        self.environment.mark_bug_triggered(self.node);
     }
 
     /// Rejects `command` because this node is not the leader, optionally with a leader hint.
     pub fn refuse(&mut self, command: Command, reason: NotLeader) {
-        match self.turn() {
-            Turn::Now => self.environment.refuse(self.node, command, reason.hint),
-            Turn::Later => self.wait(Effect::Refuse(command, reason)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.refuse(self.node, command, reason.hint),
+            EffectTiming::Later => self.defer(DeferredEffect::Refuse(command, reason)),
+            EffectTiming::Never => {}
         }
     }
 
-    fn turn(&mut self) -> Turn {
+    fn effect_timing(&mut self) -> EffectTiming {
         let process = &mut self.environment.processes[self.node.slot()];
-        if process.is_undisturbed() {
-            Turn::Now
+        if process.runs_effects_immediately() {
+            EffectTiming::Now
         } else if process.blocked {
-            Turn::Later
-        } else if process.reaches_next_effect() {
-            Turn::Now
+            EffectTiming::Later
+        } else if process.admit_effect() {
+            EffectTiming::Now
         } else {
-            Turn::Never
+            EffectTiming::Never
         }
     }
 
-    fn wait(&mut self, effect: Effect) {
-        let list = &mut self.environment.processes[self.node.slot()].list;
-        if list.len() >= MOST_WAITING {
-            refuse_more();
+    fn defer(&mut self, effect: DeferredEffect) {
+        let deferred = &mut self.environment.processes[self.node.slot()].deferred_effects;
+        if deferred.len() >= MAX_DEFERRED_EFFECTS {
+            reject_too_many_effects();
         }
-        list.push(effect);
+        deferred.push(effect);
     }
 }
 
-/// The kind of a message with this name. If the process has used too many names, the message has none.
-fn named(name: &str) -> Kind {
+/// The message kind for a custom name; `Kind::Other` if the process has interned too many names.
+fn kind_for_name(name: &str) -> Kind {
     MessageName::new(name).map_or_else(
         || {
             if !MessageName::is_valid(name) {
-                breach(format_args!("invalid message name `{name}`: use {}", MessageName::FORM));
+                contract_violation(format_args!("invalid message name `{name}`: use {}", MessageName::FORM));
             }
             Kind::Other
         },
@@ -435,18 +437,18 @@ fn named(name: &str) -> Kind {
     )
 }
 
-/// Ends a run in which a step does not end.
+/// Fails a runaway step that keeps queueing effects.
 #[cold]
-fn refuse_more() -> ! {
-    breach(format_args!("one step queued more than {MOST_WAITING} effects behind a sync"))
+fn reject_too_many_effects() -> ! {
+    contract_violation(format_args!("one step queued more than {MAX_DEFERRED_EFFECTS} effects behind a sync"))
 }
 
 /// When an effect takes place.
-enum Turn {
+enum EffectTiming {
     /// At once.
     Now,
     /// After the sync that blocks the process.
     Later,
-    /// Never, because the process has crashed, has stopped, or has met an error of its disk.
+    /// Never, because the process has crashed, halted, or hit a disk error.
     Never,
 }

@@ -50,11 +50,11 @@ pub trait System: Sized {
     /// # Errors
     ///
     /// If an option or bug is not supported. The error should name it.
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported>;
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported>;
 
     /// Starts a node from its persisted state, at first boot and after every crash. This is the node's first
     /// step: restore its snapshot, if any, and start its timers.
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Self::Replica>) -> Self::Replica;
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Self::Replica>) -> Self::Replica;
 
     /// The protocol invariants that do not apply to this algorithm. For example, Paxos commits entries from
     /// earlier terms without an entry from the current term. Violating a waived invariant does not fail a
@@ -211,15 +211,15 @@ pub trait Replica: Observe + Sized {
         effects.transferred(to, Transferred::Refused);
     }
 
-    /// Handles a scenario's request to change the configuration to `wanted`, which is never joint.
+    /// Handles a scenario's request to change the configuration to `target`, which is never joint.
     ///
     /// Start the change, or its first stage if the algorithm changes one node at a time. Call
-    /// [`Effects::members_changed`] once `wanted` is committed, or reject the request immediately with
+    /// [`Effects::members_changed`] once `target` is committed, or reject the request immediately with
     /// [`Effects::change_refused`]. The simulator retries until the change is complete.
     ///
     /// Requires [`Ability::Members`] and [`Observe::membership`].
-    fn change_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        let _ = wanted;
+    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        let _ = target;
         effects.change_refused();
     }
 

@@ -1,9 +1,9 @@
-//! Converts between the key of an expectation, [`Measured::what`], and its kind.
+//! Converts between the key of an expectation, [`ExpectationResult::what`], and its kind.
 //!
 //! Capsules, campaign folders and known failures store the keys, so their text never changes.
 //! [`ExpectationKind::of`] is the only function that interprets that text.
 
-use crate::verdict::{JUDGE_DECIDES, Measured, PROBE_OMITTED, SETTLES, SETTLES_IF_IT_CAN};
+use crate::verdict::{ExpectationResult, JUDGE_DECIDES, PROBE_OMITTED, SETTLES, SETTLES_IF_IT_CAN};
 use std::fmt;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
@@ -11,14 +11,14 @@ use whitewater_scenario::plan::Quantifier;
 const TIMELINE_RUNS: &str = "every act of the timeline comes due";
 const TERMINATES: &str = "comes to an end";
 
-const VIOLATES: &str = "violates ";
+const VIOLATES_PREFIX: &str = "violates ";
 const LEADER_WITHIN: &str = "leader within ";
 const COMMITTED_AT_LEAST: &str = "committed at least ";
 
 const QUANTIFIERS: [Quantifier; 4] =
     [Quantifier::Finally, Quantifier::Sometimes, Quantifier::Never, Quantifier::BeforeRecovery];
 
-/// What an expectation is about. Parameters keep the text that they have in the key, and `Display` writes the key.
+/// What an expectation is about. Parameters keep the text that they have in the key, and `ProgressDisplay` writes the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectationKind<'a> {
     /// The property with this name is violated.
@@ -68,7 +68,7 @@ impl<'a> ExpectationKind<'a> {
             TIMELINE_RUNS => Self::TimelineRuns,
             TERMINATES => Self::Termination,
             _ => key
-                .strip_prefix(VIOLATES)
+                .strip_prefix(VIOLATES_PREFIX)
                 .map(Self::Violation)
                 .or_else(|| key.strip_prefix(LEADER_WITHIN).map(Self::LeaderWithin))
                 .or_else(|| key.strip_prefix(COMMITTED_AT_LEAST).map(Self::CommittedAtLeast))
@@ -82,7 +82,7 @@ impl<'a> ExpectationKind<'a> {
 impl fmt::Display for ExpectationKind<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Violation(property) => write!(f, "{VIOLATES}{property}"),
+            Self::Violation(property) => write!(f, "{VIOLATES_PREFIX}{property}"),
             Self::LeaderWithin(limit) => write!(f, "{LEADER_WITHIN}{limit}"),
             Self::CommittedAtLeast(min) => write!(f, "{COMMITTED_AT_LEAST}{min}"),
             Self::Condition(quantifier, condition) => write!(f, "{} {condition}", quantifier.name()),
@@ -104,7 +104,7 @@ pub trait HasExpectationKind {
     fn kind(&self) -> ExpectationKind<'_>;
 }
 
-impl HasExpectationKind for Measured {
+impl HasExpectationKind for ExpectationResult {
     fn kind(&self) -> ExpectationKind<'_> {
         ExpectationKind::of(&self.what)
     }

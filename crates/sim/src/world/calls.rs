@@ -1,4 +1,4 @@
-//! What replicas are asked for that not every system knows.
+//! Calls to the optional methods of `Replica`.
 
 use crate::effects::Effects;
 use crate::replica::{Replica, System};
@@ -7,41 +7,41 @@ use whitewater_check::membership::Membership;
 use whitewater_check::types::{At, Command, NodeId};
 
 impl<S: System> World<S> {
-    /// Lets the replica of a node handle something that not every system knows.
+    /// Runs `handler` on the node's replica, if the node is up.
     #[cold]
-    pub(crate) fn call(
+    pub(crate) fn call_replica(
         &mut self,
         node: NodeId,
-        handle: impl FnOnce(&mut S::Replica, &mut Effects<'_, S::Replica>),
+        handler: impl FnOnce(&mut S::Replica, &mut Effects<'_, S::Replica>),
     ) {
         let Some(replica) = self.replicas[node.slot()].as_mut() else { return };
         self.in_system = true;
-        handle(replica, &mut Effects::new(&mut self.environment, &mut self.payloads, node));
+        handler(replica, &mut Effects::new(&mut self.environment, &mut self.payloads, node));
         self.in_system = false;
     }
 
-    /// A connection to this peer works again.
+    /// Notifies the node that its connection to `peer` is re-established.
     pub(crate) fn call_reconnected(&mut self, at: At, peer: NodeId) {
-        self.environment.note_connected(at, peer);
-        self.call(at.node, |replica, effects| replica.reconnected(peer, effects));
+        self.environment.record_connected(at, peer);
+        self.call_replica(at.node, |replica, effects| replica.reconnected(peer, effects));
     }
 
-    /// An administrator wants leadership to go to another node.
+    /// Delivers a leadership transfer request.
     pub(crate) fn call_transfer(&mut self, at: At, to: NodeId) {
-        self.environment.note_transfer(at, to);
-        self.call(at.node, |replica, effects| replica.transfer(to, effects));
+        self.environment.record_transfer_request(at, to);
+        self.call_replica(at.node, |replica, effects| replica.transfer(to, effects));
     }
 
-    /// An administrator wants a snapshot.
+    /// Delivers a snapshot request.
     pub(crate) fn call_take_snapshot(&mut self, at: At) {
-        self.environment.note_snapshot_asked(at);
-        self.call(at.node, |replica, effects| replica.take_snapshot(effects));
+        self.environment.record_snapshot_request(at);
+        self.call_replica(at.node, |replica, effects| replica.take_snapshot(effects));
     }
 
-    /// An administrator wants other members; `command` stands for them.
+    /// Delivers a membership change request, with the target membership encoded in `command`.
     pub(crate) fn call_change_members(&mut self, at: At, command: Command) {
-        self.environment.note_change(at, command);
-        let wanted = Membership::of(command).unwrap_or_default();
-        self.call(at.node, |replica, effects| replica.change_members(wanted, effects));
+        self.environment.record_change_request(at, command);
+        let desired = Membership::from_command(command).unwrap_or_default();
+        self.call_replica(at.node, |replica, effects| replica.change_members(desired, effects));
     }
 }

@@ -1,140 +1,150 @@
-//! Measures each expectation at the end of a run.
+//! Evaluates each expectation at the end of a run.
 
 pub use crate::verdict::{JUDGE_DECIDES, SETTLES, SETTLES_IF_IT_CAN};
-pub use whitewater_scenario::text::span;
+pub use whitewater_scenario::text::format_duration;
 
 use crate::replica::System;
-use crate::verdict::Measured;
+use crate::verdict::ExpectationResult;
 use crate::verdict::kind::ExpectationKind;
 use crate::world::World;
 use crate::world::failures::expects_violation;
-use crate::world::watch::Expected;
+use crate::world::watch::WatchedExpectation;
 use whitewater_check::property::Property;
 use whitewater_scenario::measure::{Histogram, Measure, Unit};
 use whitewater_scenario::plan::{Bound, Expect, Quantifier};
 
+#[doc(hidden)]
+pub use crate::compat::expectations::*;
+
 impl<S: System> World<S> {
-    /// Measures every expectation of the plan, and those that every run has: that all acts of the timeline came due, if
-    /// the run has ended by itself, and that the cluster settled. `finally` is not judged if the cluster stalled.
-    pub(crate) fn measure(&self, has_ended: bool) -> Vec<Measured> {
-        let violated = self.violated();
-        let stalled = self.stalled();
-        let is_judged = |one: &&Expected| match one.quantifier {
+    /// Evaluates the plan's expectations and the built-in ones: that every timeline action ran, if the
+    /// run ended normally, and that the cluster recovered. `finally` is skipped if the cluster stalled.
+    pub(crate) fn evaluate_expectations(&self, has_ended: bool) -> Vec<ExpectationResult> {
+        let violated = self.violated_property();
+        let stalled = self.stall_finding();
+        let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
             Quantifier::Finally => stalled.is_none() && has_ended,
-            Quantifier::BeforeRecovery => one.before_recovery.is_some(),
+            Quantifier::BeforeRecovery => expectation.before_recovery.is_some(),
             Quantifier::Sometimes | Quantifier::Never | _ => true,
         };
-        let conditions = self.watch.expected.iter().filter(is_judged);
-        let mut numbered: Vec<_> = conditions.map(|one| (one.number, self.measure_condition(one))).collect();
+        let conditions = self.watch.expectations.iter().filter(is_applicable);
+        let mut indexed: Vec<_> =
+            conditions.map(|expectation| (expectation.index, self.condition_result(expectation))).collect();
         let others = self.plan.expect.iter().enumerate();
-        numbered.extend(others.filter_map(|(number, expect)| Some((number, self.measure_value(expect)?))));
-        numbered.sort_by_key(|(number, _)| *number);
-        let mut measured: Vec<Measured> = numbered.into_iter().map(|(_, one)| one).collect();
-        measured.extend(
-            self.excuse()
-                .map(|excuse| Measured { held: true, ..own(ExpectationKind::RecoverySkipped, excuse) }),
-        );
+        indexed.extend(others.filter_map(|(index, expect)| Some((index, self.evaluate_metric(expect)?))));
+        indexed.sort_by_key(|(index, _)| *index);
+        let mut results: Vec<ExpectationResult> = indexed.into_iter().map(|(_, result)| result).collect();
+        results.extend(self.skip_reason().map(|reason| ExpectationResult {
+            held: true,
+            ..unmet_builtin(ExpectationKind::RecoverySkipped, reason)
+        }));
         let omitted = self.probes.omitted.map(str::to_owned);
-        measured.extend(
-            omitted.map(|reason| Measured { held: true, ..own(ExpectationKind::ProbeOmitted, reason) }),
-        );
+        results.extend(omitted.map(|reason| ExpectationResult {
+            held: true,
+            ..unmet_builtin(ExpectationKind::ProbeOmitted, reason)
+        }));
+        // A violation ends the run early, so the timeline and recovery had no chance to complete.
         if violated.is_some() || expects_violation(&self.plan) {
-            return measured;
+            return results;
         }
-        let undone = self.timeline.undone(&self.plan);
-        if has_ended && !undone.is_empty() {
-            measured.push(own(ExpectationKind::TimelineRuns, undone.join("; ")));
+        let unexecuted = self.timeline.describe_unexecuted(&self.plan);
+        if has_ended && !unexecuted.is_empty() {
+            results.push(unmet_builtin(ExpectationKind::TimelineRuns, unexecuted.join("; ")));
         }
         if let Some(stalled) = stalled {
-            measured.extend(stalled.facts.into_iter().map(|fact| own(ExpectationKind::Recovery, fact.text)));
+            results.extend(
+                stalled.facts.into_iter().map(|fact| unmet_builtin(ExpectationKind::Recovery, fact.text)),
+            );
         }
-        measured
+        results
     }
 
     /// The measures that the plan asks for, with their values.
     pub(crate) fn measures(&self) -> Vec<(Measure, Histogram)> {
-        let values = |&measure: &Measure| (measure, self.environment.gauges.of(measure).clone());
+        let values = |&measure: &Measure| (measure, self.environment.gauges.histogram(measure).clone());
         self.plan.measures.iter().map(values).collect()
     }
 
-    /// The outcome property that ended the run.
-    pub(crate) fn violated(&self) -> Option<Property> {
+    /// The safety property whose violation ended the run.
+    pub(crate) fn violated_property(&self) -> Option<Property> {
         self.environment.checks.findings().outcome().map(|finding| finding.property)
     }
 
-    /// Every property that was violated, the worst first: the outcome, a stall, and the early ones.
-    fn found(&self) -> Vec<Property> {
-        let early = self.environment.checks.findings().early().iter().map(|early| early.finding.property);
-        let stalled = self.stalled().map(|stalled| stalled.property);
-        self.violated().into_iter().chain(stalled).chain(early).collect()
+    /// Every violated property, most severe first: safety, then liveness, then protocol invariants.
+    fn violated_properties(&self) -> Vec<Property> {
+        let invariants =
+            self.environment.checks.findings().early().iter().map(|invariants| invariants.finding.property);
+        let stalled = self.stall_finding().map(|stalled| stalled.property);
+        self.violated_property().into_iter().chain(stalled).chain(invariants).collect()
     }
 
-    /// Measures an expectation, unless it is on a condition.
-    fn measure_value(&self, expect: &Expect) -> Option<Measured> {
-        let tally = &self.environment.tally;
-        let once = |held: bool, kind: ExpectationKind<'_>, measured: String| Measured {
+    /// Evaluates an expectation; `None` for those that are based on a condition.
+    fn evaluate_metric(&self, expect: &Expect) -> Option<ExpectationResult> {
+        let counters = &self.environment.counters;
+        let run_result = |passed: bool, kind: ExpectationKind<'_>, measured: String| ExpectationResult {
             what: kind.to_string(),
             measured,
-            held,
+            held: passed,
             over_seeds: false,
         };
         Some(match expect {
             Expect::Violates(property) => {
-                let found = self.found();
-                let held = found.contains(property);
-                let measured = if held { Some(property) } else { found.first() };
+                let violated = self.violated_properties();
+                let passed = violated.contains(property);
+                let measured = if passed { Some(property) } else { violated.first() };
                 let measured = match S::waives().contains(property) {
                     true => "the system waives it",
                     false => measured.map_or("no property was violated", |property| property.name()),
                 };
-                once(held, ExpectationKind::Violation(property.name()), measured.to_owned())
+                run_result(passed, ExpectationKind::Violation(property.name()), measured.to_owned())
             }
             Expect::LeaderWithin(limit) => {
-                let held = tally.first_leader.is_some_and(|time| time <= *limit);
-                let measured = tally.first_leader.map_or("no leader".to_owned(), span);
-                once(held, ExpectationKind::LeaderWithin(&span(*limit)), measured)
+                let passed = counters.first_election_at.is_some_and(|time| time <= *limit);
+                let measured = counters.first_election_at.map_or("no leader".to_owned(), format_duration);
+                run_result(passed, ExpectationKind::LeaderWithin(&format_duration(*limit)), measured)
             }
-            Expect::CommittedAtLeast(least) => {
-                let commits = tally.commits.saturating_sub(self.committed_while_settling());
-                once(
-                    commits >= *least,
-                    ExpectationKind::CommittedAtLeast(&least.to_string()),
+            Expect::CommittedAtLeast(min) => {
+                let commits = counters.commits.saturating_sub(self.commits_during_recovery());
+                run_result(
+                    commits >= *min,
+                    ExpectationKind::CommittedAtLeast(&min.to_string()),
                     commits.to_string(),
                 )
             }
             Expect::Measured { measure, percent, bound } => {
-                let values = self.environment.gauges.of(*measure);
-                bounded(*measure, *percent, *bound, values, self.plan.free)
+                let values = self.environment.gauges.histogram(*measure);
+                check_bound(*measure, *percent, *bound, values, self.plan.free)
             }
             Expect::Finally(_) | Expect::Sometimes(_) | Expect::Never(_) => return None,
         })
     }
 
-    /// Evaluates the conditions about the end of the run, before the settle phase changes the cluster.
-    pub(crate) fn measure_before_recovery(&mut self) {
-        for position in 0..self.watch.expected.len() {
-            let expected = &self.watch.expected[position];
+    /// Evaluates the end-of-run conditions before the recovery phase changes the cluster.
+    pub(crate) fn evaluate_before_recovery(&mut self) {
+        for position in 0..self.watch.expectations.len() {
+            let expected = &self.watch.expectations[position];
             if matches!(expected.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery) {
-                self.watch.expected[position].before_recovery = Some(self.evaluate(expected));
+                self.watch.expectations[position].before_recovery = Some(self.evaluate(expected));
             }
         }
     }
 
-    pub(crate) fn measure_condition(&self, expected: &Expected) -> Measured {
+    pub(crate) fn condition_result(&self, expected: &WatchedExpectation) -> ExpectationResult {
         let before = expected.before_recovery.as_ref();
-        let fixed = before.filter(|_| expected.quantifier == Quantifier::BeforeRecovery);
-        if let Some(measured) = fixed.or(self.probes.measured_before(expected.number)) {
+        let frozen = before.filter(|_| expected.quantifier == Quantifier::BeforeRecovery);
+        if let Some(measured) = frozen.or(self.probes.result_before_probes(expected.index)) {
             return measured.clone();
         }
         let mut result = self.evaluate(expected);
-        if let Some(settle) = self.settle.filter(|_| !result.held && before.is_some_and(|before| before.held))
+        if let Some(recovery) =
+            self.recovery.filter(|_| !result.held && before.is_some_and(|before| before.held))
         {
-            let found = result.measured.strip_prefix("no: ").unwrap_or("it was false");
-            let crash = settle
+            let actual = result.measured.strip_prefix("no: ").unwrap_or("it was false");
+            let crash = recovery
                 .crashed_leader
-                .map(|(node, time)| format!(", which crashed leader {node} at {}", span(time)));
+                .map(|(node, time)| format!(", which crashed leader {node} at {}", format_duration(time)));
             result.measured = format!(
-                "no: {found}. It was true before the recovery check{}. To check that state, use `before_recovery` in \
+                "no: {actual}. It was true before the recovery check{}. To check that state, use `before_recovery` in \
                  place of `finally`",
                 crash.unwrap_or_default()
             );
@@ -142,66 +152,68 @@ impl<S: System> World<S> {
         result
     }
 
-    fn evaluate(&self, expected: &Expected) -> Measured {
-        let Expected { quantifier, condition, first_seen, .. } = expected;
-        let seen = |at: &str| first_seen.map_or("never".to_owned(), |time| format!("{at} {}", span(time)));
-        let (held, measured) = if *quantifier == Quantifier::Sometimes {
-            (first_seen.is_some(), seen("first at"))
+    fn evaluate(&self, expected: &WatchedExpectation) -> ExpectationResult {
+        let WatchedExpectation { quantifier, condition, first_seen, .. } = expected;
+        let first_seen_text = |prefix: &str| {
+            first_seen.map_or("never".to_owned(), |time| format!("{prefix} {}", format_duration(time)))
+        };
+        let (passed, measured) = if *quantifier == Quantifier::Sometimes {
+            (first_seen.is_some(), first_seen_text("first at"))
         } else if *quantifier == Quantifier::Never {
-            (first_seen.is_none(), seen("at"))
+            (first_seen.is_none(), first_seen_text("at"))
         } else if condition.holds(&self.view()) {
             (true, "yes".to_owned())
         } else if condition.as_predicate().is_some() {
             (false, "no".to_owned())
         } else {
-            (false, format!("no: {}", condition.values(&self.view()).join(", ")))
+            (false, format!("no: {}", condition.describe_values(&self.view()).join(", ")))
         };
         let over_seeds = self.plan.free && *quantifier == Quantifier::Sometimes;
-        let what = ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string();
-        Measured { what, measured, held, over_seeds }
+        let key = ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string();
+        ExpectationResult { what: key, measured, held: passed, over_seeds }
     }
 }
 
-/// Compares a quantile of the measured values with a bound. If there is no value, the bound does not hold: "never too
-/// long" says nothing about something that never happened.
+/// Compares a quantile of the measured values with a bound. Without samples the expectation fails,
+/// so that it cannot pass vacuously.
 #[must_use]
-pub fn bounded(
+pub fn check_bound(
     measure: Measure,
     percent: u8,
     bound: Bound,
     values: &Histogram,
     over_seeds: bool,
-) -> Measured {
-    let shown = |value: u64| amount(measure, value);
-    let (held, limit) = match (bound, values.quantile(percent)) {
-        (Bound::AtMost(most), value) => {
-            (value.is_some_and(|value| value <= most), format!("at most {}", shown(most)))
+) -> ExpectationResult {
+    let format = |value: u64| format_measure(measure, value);
+    let (passed, limit) = match (bound, values.quantile(percent)) {
+        (Bound::AtMost(max), value) => {
+            (value.is_some_and(|value| value <= max), format!("at most {}", format(max)))
         }
-        (Bound::AtLeast(least), value) => {
-            (value.is_some_and(|value| value >= least), format!("at least {}", shown(least)))
+        (Bound::AtLeast(min), value) => {
+            (value.is_some_and(|value| value >= min), format!("at least {}", format(min)))
         }
     };
     let measured = values
         .quantile(percent)
-        .map_or("no samples".to_owned(), |value| format!("{} (samples: {})", shown(value), values.count()));
-    let what = ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string();
-    Measured { what, measured, held, over_seeds }
+        .map_or("no samples".to_owned(), |value| format!("{} (samples: {})", format(value), values.count()));
+    let key = ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string();
+    ExpectationResult { what: key, measured, held: passed, over_seeds }
 }
 
-/// A measured value in the unit of its measure.
+/// Formats a value in the unit of its measure.
 #[must_use]
-pub fn amount(measure: Measure, value: u64) -> String {
+pub fn format_measure(measure: Measure, value: u64) -> String {
     match measure.unit() {
-        Unit::Nanoseconds => span(value),
+        Unit::Nanoseconds => format_duration(value),
         Unit::PerSecond => format!("{value}/s"),
     }
 }
 
-/// The expectation that a run ends, which was not met for this reason.
-pub(crate) fn never_ended(reason: String) -> Measured {
-    own(ExpectationKind::Termination, reason)
+/// The failed expectation that the run terminates, with `reason` as its measured text.
+pub(crate) fn unmet_termination(reason: String) -> ExpectationResult {
+    unmet_builtin(ExpectationKind::Termination, reason)
 }
 
-fn own(kind: ExpectationKind<'_>, measured: String) -> Measured {
-    Measured { what: kind.to_string(), measured, held: false, over_seeds: false }
+fn unmet_builtin(kind: ExpectationKind<'_>, measured: String) -> ExpectationResult {
+    ExpectationResult { what: kind.to_string(), measured, held: false, over_seeds: false }
 }

@@ -3,7 +3,7 @@
 //! The checkers do this for protocol invariants. This module does it for what ends a run.
 
 use crate::replica::System;
-use crate::verdict::Measured;
+use crate::verdict::ExpectationResult;
 use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 use crate::world::World;
 use std::ops::BitOr;
@@ -16,7 +16,7 @@ use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 pub(crate) struct Failures {
     pub(crate) violation: Option<Finding>,
     pub(crate) stalled: Option<Finding>,
-    pub(crate) expected: Vec<Measured>,
+    pub(crate) expectations: Vec<ExpectationResult>,
     /// The causes of all failures, including the known ones.
     pub(crate) causes: Vec<Cause>,
 }
@@ -36,38 +36,40 @@ impl<S: System> World<S> {
     ) -> Failures {
         let findings = self.environment.checks.findings();
         let mut causes: Vec<Cause> = findings.causes().cloned().collect();
-        let is_safety_known =
-            causes.iter().any(|cause| cause.property().class() == Class::Outcome && exemptions.knows(cause));
+        let is_safety_known = causes
+            .iter()
+            .any(|cause| cause.property().class() == Class::Outcome && exemptions.is_known(cause));
         let mut is_new = |cause: Cause| {
-            let is_new = !exemptions.knows(&cause);
+            let is_new = !exemptions.is_known(&cause);
             causes.push(cause);
             is_new
         };
-        let safety = findings.outcome().filter(|one| one.property != Property::Panicked && !is_safety_known);
+        let safety =
+            findings.outcome().filter(|finding| finding.property != Property::Panicked && !is_safety_known);
         let violation = panicked.filter(|panic| is_new(panic_cause(panic))).or_else(|| safety.cloned());
-        let stall = self.stalled().filter(|_| !exemptions.waives(Property::Progress));
+        let stall = self.stall_finding().filter(|_| !exemptions.waives(Property::Progress));
         let is_cut_short = findings.outcome().is_some() || stall.is_some();
         let stalled = stall.filter(|_| {
             self.causes_of_stall(exemptions).into_iter().map(&mut is_new).fold(false, BitOr::bitor)
         });
-        let mut expected = self.measure(has_ended);
-        expected.retain(|one| one.kind() != ExpectationKind::Recovery || stalled.is_some());
-        for one in expected.iter_mut().filter(|one| !one.over_seeds) {
-            if let ExpectationKind::Violation(property) = one.kind() {
+        let mut expectations = self.evaluate_expectations(has_ended);
+        expectations.retain(|result| result.kind() != ExpectationKind::Recovery || stalled.is_some());
+        for result in expectations.iter_mut().filter(|result| !result.over_seeds) {
+            if let ExpectationKind::Violation(property) = result.kind() {
                 if property
                     .parse()
                     .is_ok_and(|property| exemptions.waives(property) && !S::waives().contains(&property))
                 {
-                    (one.held, one.measured) = (false, "it is waived".to_owned());
+                    (result.held, result.measured) = (false, "it is waived".to_owned());
                 }
-            } else if !one.held {
+            } else if !result.held {
                 // A run that was cut short had no chance to meet its expectations, but `never` still applies.
-                let is_never = matches!(one.kind(), ExpectationKind::Condition(Quantifier::Never, _));
-                one.held = match is_cut_short && !is_never {
+                let is_never = matches!(result.kind(), ExpectationKind::Condition(Quantifier::Never, _));
+                result.held = match is_cut_short && !is_never {
                     true => violation.is_none() && stalled.is_none(),
-                    false => !is_new(self.scenario_cause(&format!("unmet `{}`", one.what))),
+                    false => !is_new(self.scenario_cause(&format!("unmet `{}`", result.what))),
                 };
-                one.measured += if one.held { " (known failure)" } else { "" };
+                result.measured += if result.held { " (known failure)" } else { "" };
             }
         }
         if expects_violation(&self.plan) {
@@ -75,28 +77,28 @@ impl<S: System> World<S> {
         }
         causes.sort();
         causes.dedup();
-        Failures { violation, stalled, expected, causes }
+        Failures { violation, stalled, expectations, causes }
     }
 
     fn causes_of_stall(&self, exemptions: &Exemptions) -> Vec<Cause> {
         let mut causes =
             Vec::from_iter(self.stall_causes().iter().map(|text| Cause::new(Property::Progress, text)));
         let symptoms = self.stall_symptoms().into_iter().map(|symptom| self.scenario_cause(symptom));
-        let listed = symptoms.into_iter().find(|symptom| exemptions.lists(symptom));
+        let listed = symptoms.into_iter().find(|symptom| exemptions.is_listed(symptom));
         // An entry in the form of earlier releases stands in for every cause that has no entry of its own. While the
         // list is recorded, the run has both, so that the old entry can be replaced.
-        if let Some(symptom) =
-            listed.filter(|_| exemptions.accepts_all() || !causes.iter().all(|cause| exemptions.lists(cause)))
+        if let Some(symptom) = listed
+            .filter(|_| exemptions.accepts_all() || !causes.iter().all(|cause| exemptions.is_listed(cause)))
         {
-            causes.retain(|cause| exemptions.knows(cause));
+            causes.retain(|cause| exemptions.is_known(cause));
             causes.push(symptom);
         }
         causes
     }
 
     /// A cause that has no meaning outside its scenario.
-    fn scenario_cause(&self, what: &str) -> Cause {
-        Cause::new(Property::Progress, &format!("{what} in {}", self.plan.name))
+    fn scenario_cause(&self, description: &str) -> Cause {
+        Cause::new(Property::Progress, &format!("{description} in {}", self.plan.name))
     }
 }
 
@@ -104,6 +106,6 @@ fn panic_cause(panic: &Finding) -> Cause {
     let text = panic.facts.first().map_or("", |fact| &fact.text);
     let message = text.split_once(' ').map_or(text, |(_node, message)| message);
     // The second line is the innermost frame of a traceback. Quoted protocol lines differ from run to run.
-    let lines = message.lines().enumerate().filter(|(number, line)| *number == 0 || !line.contains("{\""));
-    Cause::of_panic(&lines.take(2).map(|(_, line)| line).collect::<Vec<_>>().join(" "))
+    let lines = message.lines().enumerate().filter(|(i, line)| *i == 0 || !line.contains("{\""));
+    Cause::from_panic(&lines.take(2).map(|(_, line)| line).collect::<Vec<_>>().join(" "))
 }

@@ -1,30 +1,29 @@
-//! The independent judge, which checks a whole run if the settings ask for it. It searches for a legal order of
-//! everything that the clients saw. The checks have looked at every answer during the run. This is the slow, obvious
-//! way to test the same.
+//! The optional end-of-run linearizability check. It searches for a legal order of all client
+//! operations, as a slow and independent cross-check of the incremental checks made during the run.
 
 use crate::replica::System;
-use crate::verdict::Measured;
+use crate::verdict::ExpectationResult;
 use crate::verdict::kind::ExpectationKind;
 use crate::world::World;
-use whitewater_check::history::{History, Recorded};
-use whitewater_check::judge::Judgement;
+use whitewater_check::history::{History, OperationRecord};
+use whitewater_check::linearize::HistoryVerdict;
 use whitewater_check::property::Property;
 use whitewater_check::statement::{Evidence, Statement};
 
-/// How many search steps the judge may take for each key. This takes a few seconds at most. A legal history with few
-/// concurrent operations needs a few steps for each operation.
-const BUDGET: u64 = 10_000_000;
+/// The maximum number of search steps per key, a few seconds at most. A linearizable history with
+/// little concurrency needs only a few steps per operation.
+const SEARCH_BUDGET: u64 = 10_000_000;
 
 impl<S: System> World<S> {
-    /// Calls the judge, unless a violation has ended the run. An illegal history is a violation. Any other result
-    /// counts as an expectation.
-    pub(crate) fn judge(&mut self) -> Option<Measured> {
-        if self.violated().is_some() {
+    /// Runs the linearizability search, unless a violation has ended the run. A non-linearizable
+    /// history is reported as a violation; any other result is returned as an expectation result.
+    pub(crate) fn check_linearizability(&mut self) -> Option<ExpectationResult> {
+        if self.violated_property().is_some() {
             return None;
         }
         let checks = &mut self.environment.checks;
-        match weigh(checks.judge(BUDGET), checks.history()) {
-            Ok(measured) => Some(measured),
+        match interpret_search(checks.check_history(SEARCH_BUDGET), checks.history()) {
+            Ok(result) => Some(result),
             Err(evidence) => {
                 let at = evidence.last().expect("it says where the search ended").at;
                 checks.report_evidence(Property::Linearizability, at, evidence);
@@ -34,34 +33,41 @@ impl<S: System> World<S> {
     }
 }
 
-/// The result of a judgement on this history: an expectation, met or not, or the evidence of a violation.
-fn weigh(judgement: Judgement, history: &History) -> Result<Measured, Vec<Evidence>> {
-    let (measured, held) = match judgement {
-        Judgement::Legal => ("the history is linearizable".to_owned(), true),
-        Judgement::Undecided => {
-            (format!("linearizability undecided: the search exceeded {BUDGET} steps for one key"), false)
-        }
-        Judgement::Illegal { key, stored, before, stuck } => {
+/// Converts a search result into an expectation result, or into the evidence of a violation.
+fn interpret_search(outcome: HistoryVerdict, history: &History) -> Result<ExpectationResult, Vec<Evidence>> {
+    let (measured, passed) = match outcome {
+        HistoryVerdict::Legal => ("the history is linearizable".to_owned(), true),
+        HistoryVerdict::Undecided => (
+            format!("linearizability undecided: the search exceeded {SEARCH_BUDGET} steps for one key"),
+            false,
+        ),
+        HistoryVerdict::Illegal { key, stored, before, stuck } => {
             let operations: Vec<_> = history.operations().collect();
-            let told = |place: &usize| told(&operations[*place]);
-            let mut evidence: Vec<Evidence> = before.iter().chain(&stuck).map(told).collect();
-            evidence.sort_by_key(|one| one.at.step);
+            let evidence_at = |index: &usize| operation_evidence(&operations[*index]);
+            let mut evidence: Vec<Evidence> = before.iter().chain(&stuck).map(evidence_at).collect();
+            evidence.sort_by_key(|item| item.at.step);
             let at = evidence.last().expect("an illegal history has an answer that does not fit").at;
             evidence.push(Evidence::new(at, Statement::NoOrder { key, value: stored }));
             return Err(evidence);
         }
     };
-    Ok(Measured { what: ExpectationKind::SearchFinishes.to_string(), measured, held, over_seeds: false })
+    Ok(ExpectationResult {
+        what: ExpectationKind::SearchFinishes.to_string(),
+        measured,
+        held: passed,
+        over_seeds: false,
+    })
 }
 
-/// What a client asked for, and the answer if there was one.
-fn told(recorded: &Recorded) -> Evidence {
-    let Recorded { command, operation, .. } = *recorded;
+/// Describes a client operation and its response, if it had one.
+fn operation_evidence(recorded: &OperationRecord) -> Evidence {
+    let OperationRecord { command, operation, .. } = *recorded;
     match recorded.answer {
         None => Evidence::new(recorded.invoked, Statement::Asked { command, operation }),
         Some(answer) => {
-            let says = Statement::Answered { command, operation, result: answer.result, undecided: false };
-            Evidence::new(answer.at, says)
+            let statement =
+                Statement::Answered { command, operation, result: answer.result, undecided: false };
+            Evidence::new(answer.at, statement)
         }
     }
 }
@@ -87,9 +93,9 @@ mod tests {
     }
 
     #[test]
-    fn an_illegal_history_is_a_finding_with_what_was_told() {
+    fn non_linearizable_history_reports_operations_as_evidence() {
         let checks = read_after_write(0);
-        let evidence = weigh(checks.judge(BUDGET), checks.history()).unwrap_err();
+        let evidence = interpret_search(checks.check_history(SEARCH_BUDGET), checks.history()).unwrap_err();
         assert_eq!(evidence.last().map(|last| last.at.step), Some(4));
         let facts: Vec<String> = evidence.iter().map(Evidence::to_string).collect();
         assert_eq!(
@@ -103,9 +109,11 @@ mod tests {
     }
 
     #[test]
-    fn a_judge_that_comes_to_no_end_is_an_expectation_that_is_not_met() {
+    fn exhausted_search_budget_is_an_unmet_expectation() {
         let checks = read_after_write(Command::new(0, 1).word());
-        let held = |budget| weigh(checks.judge(budget), checks.history()).map(|measured| measured.held);
-        assert_eq!((held(BUDGET), held(0)), (Ok(true), Ok(false)));
+        let passes = |budget| {
+            interpret_search(checks.check_history(budget), checks.history()).map(|result| result.held)
+        };
+        assert_eq!((passes(SEARCH_BUDGET), passes(0)), (Ok(true), Ok(false)));
     }
 }

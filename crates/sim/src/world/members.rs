@@ -1,76 +1,78 @@
-//! Machines and members. A machine that is not a member of the cluster is up and knows nobody.
+//! Tracks cluster membership. A node that is not a member is running but knows no peers.
 //!
-//! Nodes may use different configurations while the members change. The world asks the replicas, and never the checks, so
-//! that a run is the same without them. In a cluster that never changes its members, every node is one.
+//! Nodes may use different configurations during a membership change. The simulator asks the
+//! replicas, never the checker, so that a run is identical with checks disabled. Without membership
+//! changes, every node is a member.
 
 use crate::replica::System;
 use crate::world::World;
-use crate::world::admin_requests::Wish;
-use crate::world::liveness::configurations::Committed;
+use crate::world::admin_requests::PendingChange;
+use crate::world::liveness::configurations::CommittedConfigs;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::Observe;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_scenario::plan::Plan;
 
-/// What the world knows about the members of the cluster.
+/// The simulator's view of cluster membership.
 #[derive(Debug)]
-pub(crate) struct Roster {
-    /// The members that the cluster began with, if it can change them.
-    pub(crate) founders: Option<Membership>,
+pub(crate) struct MembershipTracker {
+    /// The initial configuration; `None` if the run has no membership changes.
+    pub(crate) initial_members: Option<Membership>,
     /// The quorum sizes that the system declares.
     pub(crate) sizes: QuorumSizes,
-    /// The configurations in the committed log, by which liveness is judged.
-    pub(crate) committed: Committed,
-    /// For each node, the last configuration that it has shown. Used only to choose the targets of actions.
-    known: Vec<Membership>,
-    /// What the administrator waits for.
-    pub(crate) wishes: Vec<Wish>,
+    /// The configurations in the committed log, which the liveness check uses.
+    pub(crate) committed: CommittedConfigs,
+    /// The configuration that each node last reported. Used only to choose the targets of actions.
+    reported: Vec<Membership>,
+    /// The membership changes that the administrator is still retrying.
+    pub(crate) pending_changes: Vec<PendingChange>,
 }
 
-impl Roster {
+impl MembershipTracker {
     pub(crate) fn new(plan: &Plan, sizes: QuorumSizes) -> Self {
-        let known = vec![Membership::default(); usize::from(plan.nodes)];
-        let founders = plan.founders();
-        let committed = Committed::new(founders.unwrap_or(Membership::of_first(u32::from(plan.nodes))));
-        Self { founders, sizes, committed, known, wishes: Vec::new() }
+        let reported = vec![Membership::default(); usize::from(plan.nodes)];
+        let initial_members = plan.initial_members();
+        let committed =
+            CommittedConfigs::new(initial_members.unwrap_or(Membership::of_first(u32::from(plan.nodes))));
+        Self { initial_members, sizes, committed, reported, pending_changes: Vec::new() }
     }
 
-    /// A node has shown the configuration that it uses.
+    /// Records the configuration that a node reports.
     #[inline]
-    pub(crate) fn note(&mut self, node: NodeId, members: Option<Membership>) {
+    pub(crate) fn record_reported(&mut self, node: NodeId, members: Option<Membership>) {
         if let Some(members) = members.filter(|members| members.voters != 0) {
-            self.known[node.slot()] = members;
+            self.reported[node.slot()] = members;
         }
     }
 }
 
 impl<S: System> World<S> {
-    /// All nodes vote in a cluster that never changes its members.
-    fn everybody(&self) -> Membership {
+    /// The configuration of a cluster without membership changes: every node is a voter.
+    fn static_membership(&self) -> Membership {
         Membership::of_first(u32::from(self.plan.nodes))
     }
 
     /// The configuration that a node uses; an empty one if its process is down.
     pub(crate) fn membership_at(&self, node: NodeId) -> Membership {
         let replica = self.replicas[node.slot()].as_ref();
-        match self.roster.founders {
-            None => self.everybody(),
+        match self.membership.initial_members {
+            None => self.static_membership(),
             Some(_) => replica.and_then(Observe::membership).unwrap_or_default(),
         }
     }
 
-    /// The members of the cluster now: those that the leader uses, or else those that the voter with the most up-to-date log
-    /// does. If no voter is up, those that the cluster began with.
-    pub(crate) fn members(&self) -> Membership {
-        let Some(founders) = self.roster.founders else { return self.everybody() };
-        let best = || self.voters().max_by_key(|node| self.last_entry(*node));
-        self.leader().or_else(best).map_or(founders, |node| self.membership_at(node))
+    /// The current configuration: the leader's, or else that of the voter with the most up-to-date
+    /// log, or the initial one if no voter is up.
+    pub(crate) fn current_members(&self) -> Membership {
+        let Some(initial_members) = self.membership.initial_members else { return self.static_membership() };
+        let most_up_to_date = || self.live_voters().max_by_key(|node| self.last_entry(*node));
+        self.leader().or_else(most_up_to_date).map_or(initial_members, |node| self.membership_at(node))
     }
 
     /// The live nodes that vote in the configuration that they use.
-    fn voters(&self) -> impl Iterator<Item = NodeId> {
+    fn live_voters(&self) -> impl Iterator<Item = NodeId> {
         self.nodes().filter(|node| {
-            let members = self.roster.known[node.slot()];
+            let members = self.membership.reported[node.slot()];
             self.environment.processes[node.slot()].up
                 && (members.voters | members.outgoing) & node.bit() != 0
         })

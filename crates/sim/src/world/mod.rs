@@ -1,8 +1,9 @@
-//! The world: it takes the next event, hands it to a replica, and checks the result.
+//! The simulator's main loop: pops the next event, passes it to a replica, and checks the result.
 //!
-//! Every step takes the same path: event, replica, effects, look, checks, digest. This file contains only this path.
-//! Faults, the timeline and the end of a run have files of their own.
+//! Every step takes the same path: event, replica, effects, observation, checks, digest. This file
+//! contains only that path. Faults, the timeline and the end of a run have their own modules.
 
+pub(crate) mod action_logging;
 pub(crate) mod admin_requests;
 pub(crate) mod calls;
 pub mod expectations;
@@ -11,7 +12,6 @@ pub(crate) mod faults;
 pub(crate) mod linearizability;
 pub(crate) mod liveness;
 pub(crate) mod members;
-pub(crate) mod narration;
 pub mod panic;
 pub(crate) mod requests;
 pub mod scene;
@@ -20,79 +20,79 @@ pub(crate) mod systems;
 pub(crate) mod watch;
 
 use crate::clients::Request;
-use crate::contract_types::{Alarm, Timer};
+use crate::contract_types::{Timer, TimerId};
 use crate::environment::Environment;
-use crate::environment::flight::Envelope;
+use crate::environment::node_messages::Envelope;
 use crate::net::payloads::Payloads;
-use crate::node::disk::Condition;
-use crate::node::process::{Due, Input};
-use crate::queue::event::Scheduled;
-use crate::record::trace::{Detail, What};
+use crate::node::disk::DiskCondition;
+use crate::node::process::{Input, TimerStatus};
+use crate::queue::event::ScheduledEvent;
+use crate::record::trace::{Detail, RecordKind};
 use crate::replica::effects::Effects;
 use crate::replica::{Event, Message, Replica, System};
-use crate::verdict::Rung;
+use crate::verdict::StepDigest;
 use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
-use crate::world::liveness::exchanges::Exchanges;
-use crate::world::liveness::livelock::Instant;
+use crate::world::liveness::exchanges::DeliveryTimes;
+use crate::world::liveness::livelock::LivelockDetector;
+use crate::world::liveness::passive_stages::PassiveStageState;
 use crate::world::liveness::probes::Probes;
-use crate::world::liveness::settle::Settle;
-use crate::world::liveness::step_down::Contact;
-use crate::world::liveness::undisturbed::Undisturbed;
-use crate::world::members::Roster;
-use crate::world::requests::Requests;
-use crate::world::scene::Spectator;
+use crate::world::liveness::recovery::RecoveryState;
+use crate::world::liveness::step_down::StepDownMonitor;
+use crate::world::members::MembershipTracker;
+use crate::world::requests::AdminRequestLog;
+use crate::world::scene::RunObserver;
 use crate::world::systems::Systems;
-use crate::world::watch::Watch;
+use crate::world::watch::ExpectationWatcher;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::predicate::Aspects;
 
-/// A cluster of one system and everything around it.
+/// A simulated cluster of one system, with its environment.
 pub(crate) struct World<S: System> {
     pub systems: Systems<S>,
     pub plan: Plan,
     pub replicas: Vec<Option<S::Replica>>,
     pub environment: Environment,
-    /// The contents of the messages that are on their way.
+    /// The payloads of the messages in flight.
     pub payloads: Payloads<Message<S>>,
     pub timeline: Timeline,
     pub nemesis: Nemesis,
-    pub watch: Watch,
-    pub contact: Contact,
-    pub settle: Option<Settle>,
-    pub undisturbed: Undisturbed,
-    pub exchanges: Exchanges,
+    pub watch: ExpectationWatcher,
+    pub step_down: StepDownMonitor,
+    pub recovery: Option<RecoveryState>,
+    pub passive_stages: PassiveStageState,
+    pub deliveries: DeliveryTimes,
     pub probes: Probes,
-    pub requests: Requests,
-    pub roster: Roster,
-    pub instant: Instant,
-    /// Whether the time of faults is over in a run without a settle phase.
-    pub is_told: bool,
+    pub requests: AdminRequestLog,
+    pub membership: MembershipTracker,
+    pub livelock: LivelockDetector,
+    /// Whether the fault phase is over, in a run without a recovery phase.
+    pub faults_ended: bool,
     /// Whether the code of the system under test is running.
     pub in_system: bool,
     /// The node that handles the current step.
-    pub acting: NodeId,
+    pub current_node: NodeId,
     /// The digest after each step, if the settings ask for it.
-    pub ladder: Option<Vec<Rung>>,
-    /// The spectator, if there is one.
-    pub spectator: Option<Box<dyn Spectator>>,
-    /// Whether the spectator has ended the run.
-    pub left: bool,
+    pub step_digests: Option<Vec<StepDigest>>,
+    pub observer: Option<Box<dyn RunObserver>>,
+    /// Whether the observer has stopped the run.
+    pub stop_requested: bool,
 }
 
 impl<S: System> World<S> {
-    /// A cluster that has not started. It reuses the memory of another run if there is one.
+    /// Creates a cluster that has not started, reusing an earlier run's allocations if given.
     pub(crate) fn new(
         systems: Systems<S>,
         plan: Plan,
-        memory: Option<(Environment, Payloads<Message<S>>)>,
+        allocations: Option<(Environment, Payloads<Message<S>>)>,
     ) -> Self {
-        let (mut environment, payloads) = memory.unwrap_or_else(|| (Environment::new(), Payloads::default()));
+        let (mut environment, payloads) =
+            allocations.unwrap_or_else(|| (Environment::new(), Payloads::default()));
         environment.reset(&plan);
-        let sizes = systems.of(NodeId(0)).quorum_sizes();
+        let sizes = systems.for_node(NodeId(0)).quorum_sizes();
         environment.checks.use_quorum_sizes(&sizes);
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
@@ -101,21 +101,21 @@ impl<S: System> World<S> {
             replicas,
             timeline: Timeline::new(&plan, &environment.keys),
             nemesis: Nemesis::new(&plan, &environment.keys),
-            watch: Watch::new(&plan),
-            contact: Contact::default(),
-            settle: None,
-            undisturbed: Undisturbed::default(),
-            exchanges: Exchanges::default(),
+            watch: ExpectationWatcher::new(&plan),
+            step_down: StepDownMonitor::default(),
+            recovery: None,
+            passive_stages: PassiveStageState::default(),
+            deliveries: DeliveryTimes::default(),
             probes: Probes::default(),
-            requests: Requests::default(),
-            roster: Roster::new(&plan, sizes),
-            instant: Instant::default(),
-            is_told: false,
+            requests: AdminRequestLog::default(),
+            membership: MembershipTracker::new(&plan, sizes),
+            livelock: LivelockDetector::default(),
+            faults_ended: false,
             in_system: false,
-            acting: NodeId(0),
-            ladder: None,
-            spectator: None,
-            left: false,
+            current_node: NodeId(0),
+            step_digests: None,
+            observer: None,
+            stop_requested: false,
             plan: plan.without_annotations(),
             environment,
             payloads,
@@ -132,115 +132,120 @@ impl<S: System> World<S> {
     pub(crate) fn advance(&mut self) -> bool {
         let Some((time, word)) = self.environment.queue.pop() else { return false };
         self.environment.now = time;
-        self.environment.tally.events += 1;
-        self.happen(Scheduled::of_word(word));
+        self.environment.counters.events += 1;
+        self.dispatch(ScheduledEvent::unpack(word));
         true
     }
 
     /// Handles an event that is due.
     #[inline(always)]
-    pub(crate) fn happen(&mut self, event: Scheduled) {
+    pub(crate) fn dispatch(&mut self, event: ScheduledEvent) {
         match event {
-            Scheduled::Deliver(slot) => self.deliver(slot),
-            Scheduled::Timer(node, timer) => self.timer(node, timer),
-            Scheduled::Synced(node, life) => self.synced(node, life),
-            Scheduled::Tick(client) => self.tick(client),
-            Scheduled::Request(slot) => self.request(slot),
-            Scheduled::Act(act) => self.timeline_act(act),
-            Scheduled::Sequel(number) => self.sequel(number),
-            Scheduled::Chaos(chaos) => self.strike(chaos),
-            Scheduled::End => self.end_of_phase(),
-            Scheduled::Answer(slot) => self.answer(slot),
-            Scheduled::Patience(session) => self.environment.patience(session),
-            Scheduled::Connect(a, b) => self.connect(a, b),
+            ScheduledEvent::Deliver(slot) => self.deliver(slot),
+            ScheduledEvent::Timer(node, timer) => self.on_timer(node, timer),
+            ScheduledEvent::Synced(node, incarnation) => self.on_sync_done(node, incarnation),
+            ScheduledEvent::ClientTick(client) => self.on_client_tick(client),
+            ScheduledEvent::Request(slot) => self.on_request(slot),
+            ScheduledEvent::Action(index) => self.run_timeline_action(index),
+            ScheduledEvent::FollowUp(index) => self.run_follow_up(index),
+            ScheduledEvent::Chaos(chaos) => self.inject_chaos(chaos),
+            ScheduledEvent::PhaseEnd => self.end_of_phase(),
+            ScheduledEvent::Response(slot) => self.on_response(slot),
+            ScheduledEvent::ClientTimeout(session) => self.environment.handle_client_timeout(session),
+            ScheduledEvent::Connect(a, b) => self.reconnect(a, b),
         }
     }
 
     fn deliver(&mut self, slot: u32) {
-        if self.environment.interceptor.is_clear() || !self.environment.meets_clog(slot) {
-            self.arrive(slot);
+        if self.environment.interceptor.has_no_clogs() || !self.environment.hold_if_clogged(slot) {
+            self.deliver_now(slot);
         }
     }
 
-    /// Lets a message arrive, whatever holds others of its kind.
+    /// Delivers a message, bypassing any clog on its link.
     #[inline(always)]
-    pub(crate) fn arrive(&mut self, slot: u32) {
+    pub(crate) fn deliver_now(&mut self, slot: u32) {
         let environment = &mut self.environment;
-        let Envelope { from, to, copy, number, .. } = environment.messages[slot];
+        let Envelope { from, to, is_duplicate, sequence, .. } = environment.messages[slot];
         if environment.is_severed(slot) || !environment.processes[to.slot()].up {
-            return environment.end_of_way(slot);
+            return environment.drop_undeliverable(slot);
         }
-        if environment.connections.exist() && !environment.arrives_in_order(slot) {
+        if environment.connections.are_enabled() && !environment.arrives_in_order(slot) {
             return;
         }
-        if environment.network.arrives(from, to, number) {
+        if environment.network.record_arrival(from, to, sequence) {
             environment.mark(Marker::Overtaken);
         }
-        if copy {
+        if is_duplicate {
             environment.mark(Marker::Duplicate);
         }
         self.receive(to, Input::Message(slot));
     }
 
-    fn timer(&mut self, node: NodeId, timer: Alarm) {
+    fn on_timer(&mut self, node: NodeId, on_timer: TimerId) {
         let now = self.environment.now;
-        match self.environment.processes[node.slot()].timer(timer).popped(now) {
-            Due::Now => self.receive(node, Input::Timer(timer, now)),
-            Due::Later(time) => self.environment.queue.push(time, Scheduled::Timer(node, timer).word()),
-            Due::No => {}
+        match self.environment.processes[node.slot()].timer(on_timer).on_queue_event(now) {
+            TimerStatus::Expired => self.receive(node, Input::Timer(on_timer, now)),
+            TimerStatus::Postponed(time) => {
+                self.environment.queue.push(time, ScheduledEvent::Timer(node, on_timer).pack())
+            }
+            TimerStatus::Stale => {}
         }
     }
 
-    pub(crate) fn synced(&mut self, node: NodeId, life: u32) {
+    pub(crate) fn on_sync_done(&mut self, node: NodeId, incarnation: u32) {
         let process = &mut self.environment.processes[node.slot()];
-        if !process.up || Scheduled::Synced(node, process.life) != Scheduled::Synced(node, life) {
+        // Ignore a sync that was started before the last crash.
+        if !process.up
+            || ScheduledEvent::Synced(node, process.incarnation) != ScheduledEvent::Synced(node, incarnation)
+        {
             return;
         }
         if process.disk.stalled {
-            process.disk.late += 1;
+            process.disk.stalled_syncs += 1;
             return;
         }
-        let Some(synced) = process.disk.synced() else { return };
-        if process.disk.condition == Condition::Failing {
-            return self.tell_failure(node);
+        let Some(synced) = process.disk.finish_sync() else { return };
+        if process.disk.condition == DiskCondition::Failing {
+            return self.deliver_disk_failure(node);
         }
         let detail = Detail { a: synced.records as u64, cause: synced.step, ..Detail::default() };
-        self.environment.note(node, What::Synced, detail);
-        self.environment.land(node, synced.records);
+        self.environment.record(node, RecordKind::Synced, detail);
+        self.environment.make_durable(node, synced.records);
         match synced.token {
             Some(token) => self.receive(node, Input::Durable(token, synced.step)),
             None => self.unblock(node),
         }
     }
 
-    fn tick(&mut self, client: u32) {
+    fn on_client_tick(&mut self, client: u32) {
         let environment = &mut self.environment;
-        if let Some(asked) = environment.clients.tick(client, environment.now) {
-            environment.invoke(&asked);
-            environment.request(asked.request);
-            if let Some(next) = asked.next {
-                environment.schedule(next, Scheduled::Tick(client));
+        if let Some(operation) = environment.clients.tick(client, environment.now) {
+            environment.invoke(&operation);
+            environment.send_request(operation.request);
+            if let Some(delay) = operation.next_delay {
+                environment.schedule(delay, ScheduledEvent::ClientTick(client));
             }
-            self.watch_lag();
+            self.monitor_lag();
         }
     }
 
-    fn answer(&mut self, slot: u32) {
-        let answer = self.environment.answers[slot].take();
-        self.environment.answers.release(slot);
-        if let Some(answer) = answer {
-            self.environment.answered(answer);
-            self.watch_answer(answer.command);
+    fn on_response(&mut self, slot: u32) {
+        let response = self.environment.responses[slot].take();
+        self.environment.responses.release(slot);
+        if let Some(response) = response {
+            self.environment.deliver_response(response);
+            self.after_response(response.command);
         }
     }
 
-    fn request(&mut self, slot: u32) {
+    fn on_request(&mut self, slot: u32) {
         let request = self.environment.requests[slot].take();
         self.environment.requests.release(slot);
         if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].up) {
-            self.tell_request(request.to, request.command);
-            if self.settle.is_some() {
-                self.note_load(request);
+            self.log_request(request.to, request.command);
+            if self.recovery.is_some() {
+                self.record_load(request);
             }
             self.receive(request.to, Input::Request(request));
         }
@@ -250,110 +255,112 @@ impl<S: System> World<S> {
     #[inline(always)]
     pub(crate) fn receive(&mut self, node: NodeId, input: Input) {
         let process = &mut self.environment.processes[node.slot()];
-        if process.ready() {
-            self.hand(node, input);
-            self.work(node);
+        if process.is_ready() {
+            self.step(node, input);
+            self.drain_inbox(node);
         } else if process.up {
             process.inbox.push(input);
         }
     }
 
-    /// Lets a process handle the events in its inbox, as far as it can.
+    /// Handles the events in a node's inbox until it is empty or the process blocks.
     #[inline(always)]
-    pub(crate) fn work(&mut self, node: NodeId) {
+    pub(crate) fn drain_inbox(&mut self, node: NodeId) {
         if !self.environment.processes[node.slot()].inbox.is_empty() {
-            self.work_through_inbox(node);
+            self.drain_inbox_slow(node);
         }
     }
 
     #[inline(never)]
-    fn work_through_inbox(&mut self, node: NodeId) {
-        while self.environment.processes[node.slot()].ready() {
+    fn drain_inbox_slow(&mut self, node: NodeId) {
+        while self.environment.processes[node.slot()].is_ready() {
             let Some(input) = self.environment.processes[node.slot()].inbox.pop() else { return };
-            self.hand(node, input);
+            self.step(node, input);
         }
     }
 
-    /// Carries out the remaining effects of a step, because the sync that the process waited for has finished.
+    /// Executes a step's deferred effects after its blocking sync has finished.
     pub(crate) fn unblock(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
         if process.paused {
-            process.unblocked = true;
+            process.sync_done_while_paused = true;
             return;
         }
         process.blocked = false;
-        self.environment.news |= Aspects::NUMBERS;
-        self.acting = node;
+        self.environment.changed_aspects |= Aspects::NUMBERS;
+        self.current_node = node;
         loop {
             let process = &mut self.environment.processes[node.slot()];
             if process.blocked {
                 return;
             }
-            let Some(effect) = process.list.pop() else { break };
-            if process.reaches_next_effect() {
-                // If the disk panics here, the system has asked for something impossible.
+            let Some(effect) = process.deferred_effects.pop() else { break };
+            if process.admit_effect() {
+                // A panic in the disk here means that the system requested an invalid effect.
                 self.in_system = true;
-                if let Some(sent) = self.environment.carry_out(node, effect) {
-                    self.payloads.double(sent);
-                    if self.environment.contents.are_wanted() {
+                if let Some(sent) = self.environment.execute_effect(node, effect) {
+                    self.payloads.store_duplicate(sent);
+                    if self.environment.contents.is_enabled() {
                         let message = self.payloads.get(sent.slot);
-                        self.environment.contents.carries(message.and_then(S::Replica::entries));
+                        self.environment.contents.attach_entries(message.and_then(S::Replica::entries));
                     }
                 }
                 self.in_system = false;
-            } else if let crate::node::process::Effect::Send(slot) = effect {
+            } else if let crate::node::process::DeferredEffect::Send(slot) = effect {
                 self.environment.messages.release(slot);
             }
         }
-        self.finish(node);
-        self.work(node);
+        self.finish_step(node);
+        self.drain_inbox(node);
     }
 
-    /// Does one step: one replica handles one event.
-    fn hand(&mut self, node: NodeId, input: Input) {
+    /// Runs one step: one replica handles one event.
+    fn step(&mut self, node: NodeId, input: Input) {
         if let Input::Timer(timer, due) = input
-            && !self.environment.runs_out(node, timer, due)
+            && !self.environment.expire_timer(node, timer, due)
         {
             return;
         }
-        self.acting = node;
+        self.current_node = node;
         let at = self.environment.begin_step(node, matches!(input, Input::DiskFailed));
         self.handle(at, input);
-        self.finish(node);
+        self.finish_step(node);
     }
 
-    /// Records what the step is about, and lets the replica handle the event.
+    /// Records the step's input and passes the event to the replica.
     #[inline(always)]
     fn handle(&mut self, at: At, input: Input) {
         let (environment, payloads) = (&mut self.environment, &mut self.payloads);
         let Some(replica) = self.replicas[at.node.slot()].as_mut() else { return };
-        let mut in_hand = None;
+        let mut borrowed_message = None;
         let event = match input {
             Input::Message(slot) => {
-                let from = environment.note_received(at, slot);
-                self.exchanges.note(from, at.node, &environment.messages[slot].brief, at.time);
-                if self.contact.concerns(at.node) {
-                    self.contact.hears(at, from, environment.messages[slot].brief.term);
+                let from = environment.record_received(at, slot);
+                self.deliveries.record_if_enabled(from, at.node, &environment.messages[slot].info, at.time);
+                if self.step_down.is_tracking(at.node) {
+                    self.step_down.on_message(at, from, environment.messages[slot].info.term);
                 }
-                in_hand = payloads.take(slot).map(|message| (slot, message));
-                let Some((_, message)) = &in_hand else { return };
-                if environment.contents.are_wanted() {
-                    environment.contents.carries(S::Replica::entries(message));
+                borrowed_message = payloads.take(slot).map(|message| (slot, message));
+                let Some((_, message)) = &borrowed_message else { return };
+                if environment.contents.is_enabled() {
+                    environment.contents.attach_entries(S::Replica::entries(message));
                 }
                 Event::Message { from, message: &**message }
             }
             Input::Timer(timer, _) => {
-                environment.note_timer(at, timer);
-                if self.contact.concerns(at.node) {
-                    self.contact.wakes(at);
+                environment.record_timer(at, timer);
+                if self.step_down.is_tracking(at.node) {
+                    self.step_down.on_timer(at);
                 }
-                match timer.id() {
-                    None if timer == Alarm::ELECTION => {
-                        environment.checks.election_timer_ran_out(at.node);
+                match timer.custom_id() {
+                    None if timer == TimerId::ELECTION => {
+                        environment.checks.on_election_timeout(at.node);
                         Event::Timer(Timer::Election)
                     }
                     None => Event::Timer(Timer::Interval),
-                    Some(id) => return self.call(at.node, |replica, effects| replica.timer(id, effects)),
+                    Some(id) => {
+                        return self.call_replica(at.node, |replica, effects| replica.timer(id, effects));
+                    }
                 }
             }
             Input::Connected(peer) => return self.call_reconnected(at, peer),
@@ -361,114 +368,117 @@ impl<S: System> World<S> {
             Input::Change(command) => return self.call_change_members(at, command),
             Input::Snapshot => return self.call_take_snapshot(at),
             Input::Request(Request { command, read_only, .. }) => {
-                environment.note_request(at, command);
-                let look = &environment.looks[at.node.slot()];
+                environment.record_request(at, command);
+                let observation = &environment.observations[at.node.slot()];
                 if read_only {
-                    environment.clients.reads.received(at.node, command, look);
+                    environment.clients.reads.record_received(at.node, command, observation);
                 }
-                if look.role != Role::Leader {
+                if observation.role != Role::Leader {
                     return self.handle_at_follower(at.node, Event::Request { command, read_only });
                 }
                 Event::Request { command, read_only }
             }
             Input::Durable(token, cause) => {
-                environment.note_durable(at, token, cause);
+                environment.record_durable(at, token, cause);
                 Event::Durable(token)
             }
             Input::DiskFailed => {
-                environment.note_failure(at);
+                environment.record_disk_failure(at);
                 Event::DiskFailed
             }
         };
         self.in_system = true;
         replica.handle(event, &mut Effects::new(environment, payloads, at.node));
         self.in_system = false;
-        if let Some((slot, message)) = in_hand {
+        if let Some((slot, message)) = borrowed_message {
             payloads.put_back(slot, message);
             environment.messages.release(slot);
         }
     }
 
-    /// Delivers a client request to a node that does not lead, and notes whether it responds or forwards.
+    /// Delivers a client request to a non-leader, and records whether it responds or forwards it.
     #[inline(never)]
     fn handle_at_follower(&mut self, node: NodeId, request: Event<'_, Message<S>>) {
         let in_flight =
-            |environment: &Environment| environment.messages.in_use() + environment.answers.in_use();
+            |environment: &Environment| environment.messages.in_use() + environment.responses.in_use();
         let before = in_flight(&self.environment);
-        self.call(node, |replica, effects| replica.handle(request, effects));
+        self.call_replica(node, |replica, effects| replica.handle(request, effects));
         if in_flight(&self.environment) > before {
-            self.environment.clients.reads.note_responsive(node);
+            self.environment.clients.reads.mark_responsive(node);
         }
     }
 
     /// Ends a step after its effects. It may instead wait for a sync, or end in a crash.
     #[inline(always)]
-    fn finish(&mut self, node: NodeId) {
-        if self.environment.processes[node.slot()].is_undisturbed() {
-            self.look(node);
+    fn finish_step(&mut self, node: NodeId) {
+        if self.environment.processes[node.slot()].runs_effects_immediately() {
+            self.observe(node);
         } else {
-            self.finish_disturbed(node);
+            self.finish_interrupted_step(node);
         }
     }
 
     #[inline(never)]
-    fn finish_disturbed(&mut self, node: NodeId) {
-        if let Some(replica) = self.replicas[node.slot()].as_ref().filter(|_| self.environment.checked) {
-            self.environment.checks.suspended(self.environment.at(node), replica);
+    fn finish_interrupted_step(&mut self, node: NodeId) {
+        if let Some(replica) = self.replicas[node.slot()].as_ref().filter(|_| self.environment.checks_enabled)
+        {
+            self.environment.checks.on_suspend(self.environment.at(node), replica);
         }
         let process = &self.environment.processes[node.slot()];
         let crashes = match process.crash_after {
-            Some(left) => left == 0 || !process.blocked,
-            None => process.halts,
+            // A planned crash happens after its last allowed effect, or at the end of a shorter step.
+            Some(remaining) => remaining == 0 || !process.blocked,
+            None => process.halting,
         };
         if crashes {
             self.crash(node);
-            self.watch();
-        } else if process.failed && !process.hears_failure {
-            self.tell_failure(node);
+            self.after_event();
+        } else if process.disk_failed && !process.handles_disk_failure {
+            // A failure while handling a failure is not reported again, which would loop forever.
+            self.deliver_disk_failure(node);
         } else if !process.blocked {
-            self.look(node);
-        } else if self.contact.concerns(node) {
-            self.contact.blocks(node, self.environment.now);
+            self.observe(node);
+        } else if self.step_down.is_tracking(node) {
+            self.step_down.on_block(node, self.environment.now);
         }
     }
 
-    /// Looks at the replica at the end of a step, for the checks and all other observers.
+    /// Observes the replica at the end of a step, for the checker and all other observers.
     #[inline(always)]
-    fn look(&mut self, node: NodeId) {
+    fn observe(&mut self, node: NodeId) {
         let Some(replica) = self.replicas[node.slot()].as_mut() else { return };
-        let look = replica.look();
+        let observation = replica.look();
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
         let at = At { time: environment.now, step: process.step, node };
-        process.failed = false;
+        process.disk_failed = false;
         let starting = std::mem::take(&mut process.starting);
-        if process.wants_election_timer {
-            environment.arm_election_timer(node, &look);
+        if process.election_timer_requested {
+            environment.arm_election_timer(node, &observation);
         }
-        if environment.checked {
+        if environment.checks_enabled {
             match starting {
                 true => environment.checks.started(at, replica),
                 false => environment.checks.stepped(at, replica),
             }
         }
         replica.seen();
-        if self.roster.founders.is_some() {
-            self.roster.note(node, replica.membership());
-            if self.roster.committed.advance(replica, &look, &environment.processes) {
-                self.requests.committed(self.roster.committed.members());
+        if self.membership.initial_members.is_some() {
+            self.membership.record_reported(node, replica.membership());
+            if self.membership.committed.advance(replica, &observation, &environment.processes) {
+                self.requests.on_config_committed(self.membership.committed.members());
             }
         }
-        let has_turned = environment.saw(node, &look);
-        if has_turned | self.contact.concerns(node) {
-            if has_turned && look.role == Role::Leader {
-                self.requests.elected(node);
+        let role_or_term_changed = environment.record_observation(node, &observation);
+        if role_or_term_changed | self.step_down.is_tracking(node) {
+            if role_or_term_changed && observation.role == Role::Leader {
+                self.requests.on_leader_elected(node);
             }
-            self.judge_contact(at, &look);
+            self.check_step_down(at, &observation);
         }
-        if let Some(ladder) = &mut self.ladder {
-            ladder.push(Rung { step: at.step, digest: self.environment.digest.value() as u32 });
+        if let Some(step_digests) = &mut self.step_digests {
+            step_digests.push(StepDigest { step: at.step, digest: self.environment.digest.value() as u32 });
         }
-        self.watch();
+        self.after_event();
     }
 }

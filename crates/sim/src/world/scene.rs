@@ -1,15 +1,15 @@
-//! A scene: the whole cluster at the end of a step, for observers outside of the run.
+//! A read-only view of the whole cluster at the end of a step, for external observers.
 //!
-//! A [`Spectator`] can learn more about a run than the verdict and the trace tell. It gets the scene after every step
-//! and after every act, and may end the run. It cannot change the run: the digest is the same with and without a
-//! spectator. A run without a spectator has no extra cost.
+//! A [`RunObserver`] can learn more about a run than the verdict and the trace contain. It sees the
+//! cluster after every step and every action, and may stop the run. It cannot otherwise affect it:
+//! the digest is the same with and without an observer. Runs without one pay nothing.
 
 use crate::contract_types::HardState;
 pub use crate::contract_types::Leases;
 use crate::environment::Environment;
-use crate::node::disk::{Condition, Disk};
+use crate::node::disk::{Disk, DiskCondition};
 use crate::node::process::{Process, TimerState};
-use crate::queue::event::Scheduled;
+use crate::queue::event::ScheduledEvent;
 use crate::record::contents::Content;
 use crate::record::trace::{DiskState, NodeLog};
 use crate::replica::{Replica, System};
@@ -24,20 +24,23 @@ use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::predicate::{self, Predicate};
 
-/// How many entries a step that has not ended may have added to a log that a spectator reads. No step adds that many.
-const LONGEST_STEP: u64 = 1 << 16;
+#[doc(hidden)]
+pub use crate::compat::scene::*;
+
+/// A generous bound on how many entries an unfinished step may have appended to a log.
+const MAX_ENTRIES_PER_STEP: u64 = 1 << 16;
 
 /// An observer of a run.
-pub trait Spectator {
-    /// Gets the cluster after a step or after an act. `Break` ends the run.
-    fn sees(&mut self, scene: &dyn Scene) -> ControlFlow<()>;
+pub trait RunObserver {
+    /// Called with the cluster state after each step and each action. `Break` stops the run.
+    fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()>;
 
-    /// Returns true if the run shall keep what the records of its trace are about in full; see [`Scene::contents`].
+    /// Returns true to record the full contents behind trace records; see [`ClusterState::contents`].
     fn wants_contents(&self) -> bool {
         false
     }
 
-    /// Returns true to record the lines that nodes log; see [`Scene::log`].
+    /// Returns true to record the lines that nodes log; see [`ClusterState::log`].
     fn wants_log(&self) -> bool {
         false
     }
@@ -47,24 +50,24 @@ pub trait Spectator {
         None
     }
 
-    /// Gets the cluster once more when the run is over and judged.
-    fn ends(&mut self, scene: &dyn Scene) {
-        let _ = scene;
+    /// Called once more with the final cluster state, after the verdict has been computed.
+    fn ends(&mut self, cluster: &dyn ClusterState) {
+        let _ = cluster;
     }
 }
 
-impl<F: FnMut(&dyn Scene) -> ControlFlow<()>> Spectator for F {
-    fn sees(&mut self, scene: &dyn Scene) -> ControlFlow<()> {
-        self(scene)
+impl<F: FnMut(&dyn ClusterState) -> ControlFlow<()>> RunObserver for F {
+    fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()> {
+        self(cluster)
     }
 }
 
 /// The cluster at one moment.
-pub trait Scene {
+pub trait ClusterState {
     /// How many steps there were. The last one may still wait for its disk.
     fn step(&self) -> u32;
 
-    /// How many records the trace has.
+    /// The number of trace records so far.
     fn noted(&self) -> usize;
 
     /// Virtual time in nanoseconds.
@@ -73,7 +76,7 @@ pub trait Scene {
     /// How many nodes there are.
     fn nodes(&self) -> u8;
 
-    /// What the replica looked like after its last step; the default for a node that is down.
+    /// The observation of a node after its last step; the default value for a node that is down.
     fn look(&self, node: NodeId) -> Observation;
 
     /// An entry of the log of a live node, even in the middle of a step. `None` beyond the end of the log, and for a
@@ -81,7 +84,7 @@ pub trait Scene {
     /// have seen it.
     fn entry(&self, node: NodeId, index: Index) -> Option<Entry>;
 
-    /// The last index that a snapshot covers in the log of a live node; 0 if there is none.
+    /// The last index of a live node's snapshot; 0 if it has none.
     fn covered(&self, node: NodeId) -> Index;
 
     /// The configuration that a node uses. All nodes vote in a cluster that never changes its members.
@@ -95,14 +98,14 @@ pub trait Scene {
         QuorumSizes::default()
     }
 
-    /// What a leader knows about a peer, if its system tells.
+    /// A leader's replication progress for a peer, if the system reports it.
     fn progress(&self, node: NodeId, peer: NodeId) -> Option<Progress>;
 
     /// The state of a node's process.
-    fn server(&self, node: NodeId) -> Server;
+    fn server(&self, node: NodeId) -> ProcessState;
 
-    /// What the disk of a node holds.
-    fn stored(&self, node: NodeId) -> Stored<'_>;
+    /// The contents of a node's disk.
+    fn stored(&self, node: NodeId) -> DiskContents<'_>;
 
     /// An entry of the log on the disk of a node; `None` beyond the end of the log. If a snapshot covers the index,
     /// this is the entry that was there, provided that the checks have seen it.
@@ -113,8 +116,8 @@ pub trait Scene {
         &[]
     }
 
-    /// The messages that are on their way or held, in the order in which they were sent on each link.
-    fn flights(&self) -> Vec<Flight>;
+    /// The messages that are in flight or held, in send order on each link.
+    fn flights(&self) -> Vec<MessageInFlight>;
 
     /// Returns true if messages from one node reach another now.
     fn reaches(&self, from: NodeId, to: NodeId) -> bool;
@@ -122,12 +125,12 @@ pub trait Scene {
     /// Returns true if a predicate holds now.
     fn holds(&self, predicate: &Predicate) -> bool;
 
-    /// Like [`Scene::holds`], for any condition. By default, one that is not a [`Predicate`] is false.
+    /// Like [`ClusterState::holds`], for any condition. By default, one that is not a [`Predicate`] is false.
     fn satisfies(&self, condition: &predicate::Condition) -> bool {
         condition.as_predicate().is_some_and(|predicate| self.holds(predicate))
     }
 
-    /// What the checks have found so far.
+    /// The violations found so far.
     fn findings(&self) -> Option<&Findings> {
         None
     }
@@ -137,18 +140,18 @@ pub trait Scene {
         Leases::Off
     }
 
-    /// The steps that a planted mistake has changed, if the system tells.
+    /// The steps in which a planted bug changed behavior, if the system reports them.
     fn mistakes(&self) -> &[At] {
         &[]
     }
 
-    /// What the records of the trace are about in full, in the order of the records. Empty unless the spectator asks for
-    /// it, or if the run keeps no trace.
+    /// The full contents behind trace records, in trace order. Empty unless the observer requests them
+    /// and the run keeps a trace.
     fn contents(&self) -> &[Content] {
         &[]
     }
 
-    /// The lines that nodes have logged so far. `None` unless the spectator asks for them.
+    /// The lines that nodes have logged so far. `None` unless the observer requests them.
     fn log(&self) -> Option<&NodeLog> {
         None
     }
@@ -156,14 +159,14 @@ pub trait Scene {
 
 /// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Server {
+pub struct ProcessState {
     /// Whether the process runs.
     pub up: bool,
     /// Whether a fault has paused it.
     pub paused: bool,
     /// Whether it waits for its disk in the middle of a step.
     pub blocked: bool,
-    /// How often it has started.
+    /// The incarnation number: how many times the process has started.
     pub life: u32,
     /// The current step, or the last one.
     pub step: u32,
@@ -171,17 +174,17 @@ pub struct Server {
     pub inbox: usize,
     /// When its election timer fires, if it is set.
     pub election: Option<Nanos>,
-    /// When its interval timer fires, or the first of those that the system numbers, if one is set.
+    /// When its interval timer or its earliest custom timer fires, if one is set.
     pub interval: Option<Nanos>,
-    /// What its clock shows.
+    /// The reading of its local clock.
     pub clock: Nanos,
     /// The hash of the state of its state machine. Equal states have equal hashes.
     pub state: u64,
 }
 
-/// What a disk holds.
+/// The contents and state of a node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stored<'a> {
+pub struct DiskContents<'a> {
     /// The durable hard state.
     pub hard_state: HardState,
     /// The last index that the durable snapshot covers; 0 if there is none.
@@ -194,16 +197,16 @@ pub struct Stored<'a> {
     pub state: DiskState,
 }
 
-/// A message on its way.
+/// A message that is in flight or held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Flight {
+pub struct MessageInFlight {
     /// The node that sent it.
     pub from: NodeId,
     /// The node that it is sent to.
     pub to: NodeId,
-    /// Its number on the link, counted from 1.
+    /// The sequence number on its link, counted from 1.
     pub number: u32,
-    /// What it says.
+    /// The message summary: kind, term and log indexes.
     pub brief: MessageInfo,
     /// The step that sent it.
     pub sent_in: u32,
@@ -214,23 +217,23 @@ pub struct Flight {
 }
 
 impl<S: System> World<S> {
-    /// Shows the spectator the scene, if there is one.
+    /// Passes the current cluster state to the observer, if there is one.
     #[cold]
-    pub(crate) fn show(&mut self) {
-        let Some(mut spectator) = self.spectator.take() else { return };
-        self.left = spectator.sees(&self.view()).is_break();
-        self.spectator = Some(spectator);
+    pub(crate) fn notify_observer(&mut self) {
+        let Some(mut observer) = self.observer.take() else { return };
+        self.stop_requested = observer.sees(&self.view()).is_break();
+        self.observer = Some(observer);
     }
 
-    /// Shows the spectator the end of the run, if there is one.
-    pub(crate) fn show_end(&mut self) {
-        if let Some(mut spectator) = self.spectator.take() {
-            spectator.ends(&self.view());
+    /// Passes the final cluster state to the observer, if there is one.
+    pub(crate) fn notify_observer_of_end(&mut self) {
+        if let Some(mut observer) = self.observer.take() {
+            observer.ends(&self.view());
         }
     }
 }
 
-impl<R: Replica> Scene for View<'_, R> {
+impl<R: Replica> ClusterState for View<'_, R> {
     fn step(&self) -> u32 {
         self.environment.steps
     }
@@ -248,16 +251,17 @@ impl<R: Replica> Scene for View<'_, R> {
     }
 
     fn look(&self, node: NodeId) -> Observation {
-        self.environment.looks[node.slot()]
+        self.environment.observations[node.slot()]
     }
 
     fn entry(&self, node: NodeId, index: Index) -> Option<Entry> {
         let replica = self.replicas[node.slot()].as_ref()?;
-        let covered = replica.snapshot().0;
-        if index <= covered {
+        let snapshot_index = replica.snapshot().0;
+        if index <= snapshot_index {
             return self.environment.checks.entry_in_memory(node, index);
         }
-        (index <= self.reach(node, covered).min(replica.look().last_index)).then(|| replica.entry(index))
+        (index <= self.max_trusted_index(node, snapshot_index).min(replica.look().last_index))
+            .then(|| replica.entry(index))
     }
 
     fn covered(&self, node: NodeId) -> Index {
@@ -265,8 +269,8 @@ impl<R: Replica> Scene for View<'_, R> {
     }
 
     fn membership(&self, node: NodeId) -> Membership {
-        let shown = self.replicas[node.slot()].as_ref().and_then(Observe::membership);
-        shown.unwrap_or_else(|| Membership::of_first(self.replicas.len() as u32))
+        let reported = self.replicas[node.slot()].as_ref().and_then(Observe::membership);
+        reported.unwrap_or_else(|| Membership::of_first(self.replicas.len() as u32))
     }
 
     fn quorum_sizes(&self) -> QuorumSizes {
@@ -279,28 +283,28 @@ impl<R: Replica> Scene for View<'_, R> {
         catch_unwind(AssertUnwindSafe(|| replica.progress(peer))).ok()?
     }
 
-    fn server(&self, node: NodeId) -> Server {
-        server(self.environment, node)
+    fn server(&self, node: NodeId) -> ProcessState {
+        process_state(self.environment, node)
     }
 
-    fn stored(&self, node: NodeId) -> Stored<'_> {
+    fn stored(&self, node: NodeId) -> DiskContents<'_> {
         let disk = &self.environment.processes[node.slot()].disk;
-        Stored {
+        DiskContents {
             hard_state: disk.hard_state(),
             covered: disk.snapshot().last_index,
             log: disk.log(),
             unsynced: disk.unsynced(),
-            state: state(disk),
+            state: disk_state(disk),
         }
     }
 
     fn stored_entry(&self, node: NodeId, index: Index) -> Option<Entry> {
         let disk = &self.environment.processes[node.slot()].disk;
-        let covered = disk.snapshot().last_index;
-        if index <= covered {
+        let snapshot_index = disk.snapshot().last_index;
+        if index <= snapshot_index {
             return self.environment.checks.entry_on_disk(node, index);
         }
-        disk.log().get((index - covered) as usize - 1).copied()
+        disk.log().get((index - snapshot_index) as usize - 1).copied()
     }
 
     fn snapshot_metadata(&self, node: NodeId) -> &[u8] {
@@ -308,8 +312,8 @@ impl<R: Replica> Scene for View<'_, R> {
         if snapshot.last_index == 0 { &[] } else { self.environment.states.attached(snapshot.state) }
     }
 
-    fn flights(&self) -> Vec<Flight> {
-        flights(self.environment)
+    fn flights(&self) -> Vec<MessageInFlight> {
+        messages_in_flight(self.environment)
     }
 
     fn reaches(&self, from: NodeId, to: NodeId) -> bool {
@@ -333,7 +337,7 @@ impl<R: Replica> Scene for View<'_, R> {
     }
 
     fn mistakes(&self) -> &[At] {
-        &self.environment.mistakes
+        &self.environment.bug_steps
     }
 
     fn contents(&self) -> &[Content] {
@@ -346,73 +350,73 @@ impl<R: Replica> Scene for View<'_, R> {
 }
 
 impl<R: Replica> View<'_, R> {
-    /// The highest index that is believed when a replica says where its log ends. The checks know how far the log has
-    /// come at the end of each step. In the middle of a step it may be longer. Without checks, the log on the disk
-    /// serves as the measure.
-    fn reach(&self, node: NodeId, covered: Index) -> Index {
-        let Environment { checked, checks, processes, .. } = self.environment;
+    /// An upper bound on the last log index that a replica can plausibly report. The checker knows the
+    /// log's length at the end of each step, but it may be longer in mid-step. With checks disabled,
+    /// the bound is based on the log on disk.
+    fn max_trusted_index(&self, node: NodeId, snapshot_index: Index) -> Index {
+        let Environment { checks_enabled, checks, processes, .. } = self.environment;
         let Process { blocked, disk, .. } = &processes[node.slot()];
-        match (checked, blocked) {
-            (true, false) => checks.followed(node),
-            (true, true) => checks.followed(node).saturating_add(LONGEST_STEP),
-            (false, _) => covered.saturating_add(disk.log().len() as u64 + LONGEST_STEP),
+        match (checks_enabled, blocked) {
+            (true, false) => checks.tracked_last_index(node),
+            (true, true) => checks.tracked_last_index(node).saturating_add(MAX_ENTRIES_PER_STEP),
+            (false, _) => snapshot_index.saturating_add(disk.log().len() as u64 + MAX_ENTRIES_PER_STEP),
         }
     }
 }
 
-fn server(environment: &Environment, node: NodeId) -> Server {
+fn process_state(environment: &Environment, node: NodeId) -> ProcessState {
     let process = &environment.processes[node.slot()];
     let due = |timer: &TimerState| timer.is_set().then_some(timer.deadline);
     let [election, interval] = &process.timers;
-    let interval = process.numbered.iter().chain([interval]).filter_map(due).min();
-    Server {
+    let interval = process.custom_timers.iter().chain([interval]).filter_map(due).min();
+    ProcessState {
         up: process.up,
         paused: process.paused,
         blocked: process.blocked,
-        life: process.life,
+        life: process.incarnation,
         step: process.step,
         inbox: process.inbox.len(),
         election: due(election),
         interval,
-        clock: process.clock.shows(environment.now),
+        clock: process.clock.read(environment.now),
         state: environment.states.hash(node),
     }
 }
 
-fn state(disk: &Disk) -> DiskState {
+fn disk_state(disk: &Disk) -> DiskState {
     match (disk.damaged, disk.stalled, disk.condition) {
         (true, _, _) => DiskState::Damaged,
         (_, true, _) => DiskState::Stalled,
-        (_, _, Condition::Failing) => DiskState::Failing,
-        (_, _, Condition::Full) => DiskState::Full,
-        (false, false, Condition::Works) => DiskState::Works,
+        (_, _, DiskCondition::Failing) => DiskState::Failing,
+        (_, _, DiskCondition::Full) => DiskState::Full,
+        (false, false, DiskCondition::Healthy) => DiskState::Works,
     }
 }
 
-fn flights(environment: &Environment) -> Vec<Flight> {
-    let flight = |slot: u32, due: Option<Nanos>| {
+fn messages_in_flight(environment: &Environment) -> Vec<MessageInFlight> {
+    let describe = |slot: u32, due: Option<Nanos>| {
         let envelope = &environment.messages[slot];
-        Flight {
+        MessageInFlight {
             from: envelope.from,
             to: envelope.to,
-            number: envelope.number,
-            brief: envelope.brief,
-            sent_in: envelope.sent_in,
-            copy: envelope.copy,
+            number: envelope.sequence,
+            brief: envelope.info,
+            sent_in: envelope.sent_step,
+            copy: envelope.is_duplicate,
             due,
         }
     };
-    let flying = environment.queue.iter().filter_map(|(time, word)| {
-        let Scheduled::Deliver(slot) = Scheduled::of_word(word) else { return None };
-        Some(flight(slot, Some(time)))
+    let scheduled = environment.queue.iter().filter_map(|(time, word)| {
+        let ScheduledEvent::Deliver(slot) = ScheduledEvent::unpack(word) else { return None };
+        Some(describe(slot, Some(time)))
     });
-    let held = environment.interceptor.held().map(|held| flight(held.slot, None));
-    let mut flights: Vec<Flight> = flying.chain(held).collect();
-    flights.sort_unstable_by_key(|flight| (flight.from, flight.to, flight.number, flight.copy));
-    flights
+    let held = environment.interceptor.held().map(|held| describe(held.slot, None));
+    let mut messages: Vec<MessageInFlight> = scheduled.chain(held).collect();
+    messages.sort_unstable_by_key(|message| (message.from, message.to, message.number, message.copy));
+    messages
 }
 
-impl fmt::Debug for dyn Scene + '_ {
+impl fmt::Debug for dyn ClusterState + '_ {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Scene")
             .field("step", &self.step())
@@ -426,16 +430,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn damage_is_told_before_everything_else() {
+    fn disk_state_reports_the_most_severe_fault() {
         let mut disk = Disk::default();
-        assert_eq!(state(&disk), DiskState::Works);
-        disk.condition = Condition::Full;
-        assert_eq!(state(&disk), DiskState::Full);
-        disk.condition = Condition::Failing;
-        assert_eq!(state(&disk), DiskState::Failing);
+        assert_eq!(disk_state(&disk), DiskState::Works);
+        disk.condition = DiskCondition::Full;
+        assert_eq!(disk_state(&disk), DiskState::Full);
+        disk.condition = DiskCondition::Failing;
+        assert_eq!(disk_state(&disk), DiskState::Failing);
         disk.stalled = true;
-        assert_eq!(state(&disk), DiskState::Stalled);
+        assert_eq!(disk_state(&disk), DiskState::Stalled);
         disk.damaged = true;
-        assert_eq!(state(&disk), DiskState::Damaged);
+        assert_eq!(disk_state(&disk), DiskState::Damaged);
     }
 }

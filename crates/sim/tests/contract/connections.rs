@@ -1,25 +1,25 @@
-//! Links that keep order. The replicas count what they send on each link, and judge what arrives.
+//! Ordered links. Nodes number the messages on each link, and assert that they arrive in sequence.
 
 use crate::MS;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, NodeId, Term};
-use whitewater_scenario::chance::Chance;
 use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::Chance;
 use whitewater_scenario::plan::{
-    Act, Direction, Due, Interference, LinkPlan, MessagePick, NetworkPlan, Plan, SystemConfig, Target,
-    TimelineAct,
+    Action, Direction, Interference, LinkPlan, MessageFilter, NetworkPlan, Plan, SystemConfig, Target,
+    TimelineEntry, Trigger,
 };
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::trace::{Keep, What};
+use whitewater_sim::trace::{Keep, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
-/// What a node may hear next from a peer.
+/// The message that a node expects next from a peer.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Next {
+enum Expected {
     /// Nothing, because the peer is not connected.
     Nothing,
     /// Any message, because the connection is new.
@@ -28,32 +28,32 @@ enum Next {
     Number(u64),
 }
 
-struct Counting;
+struct SequenceSystem;
 
-/// A node that sends a number to each peer every 10 ms.
-struct Counter {
+/// A node that sends the next sequence number to each peer every 10 ms.
+struct SequenceNode {
     node: NodeId,
     sent: [u64; 3],
-    next: [Next; 3],
+    next: [Expected; 3],
 }
 
-impl System for Counting {
-    type Replica = Counter;
+impl System for SequenceSystem {
+    type Replica = SequenceNode;
 
     fn configure(_: &SystemConfig) -> Result<Self, Unsupported> {
         Ok(Self)
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Counter>) -> Counter {
-        let next = if effects.kept().is_empty() { Next::Number(1) } else { Next::Nothing };
+    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, SequenceNode>) -> SequenceNode {
+        let next = if effects.kept().is_empty() { Expected::Number(1) } else { Expected::Nothing };
         effects.keep(b"started before");
         effects.sync();
         effects.set_interval_timer(10 * MS);
-        Counter { node: boot.node, sent: [0; 3], next: [next; 3] }
+        SequenceNode { node: boot.node, sent: [0; 3], next: [next; 3] }
     }
 }
 
-impl Observe for Counter {
+impl Observe for SequenceNode {
     fn look(&self) -> Observation {
         let (term, commit_index, last_applied, last_index) = (0, 0, 0, 0);
         Observation { role: Role::Follower, term, commit_index, last_applied, last_index, changed_from: None }
@@ -70,7 +70,7 @@ impl Observe for Counter {
     fn seen(&mut self) {}
 }
 
-impl Replica for Counter {
+impl Replica for SequenceNode {
     type Message = u64;
 
     fn handle(&mut self, event: Event<'_, u64>, effects: &mut Effects<'_, Self>) {
@@ -84,15 +84,18 @@ impl Replica for Counter {
             }
             Event::Message { from, message } => {
                 let next = &mut self.next[from.slot()];
-                assert!([Next::Any, Next::Number(*message)].contains(next), "{message} instead of {next:?}");
-                *next = Next::Number(message + 1);
+                assert!(
+                    [Expected::Any, Expected::Number(*message)].contains(next),
+                    "{message} instead of {next:?}"
+                );
+                *next = Expected::Number(message + 1);
             }
             Event::Request { .. } | Event::Durable(_) | Event::DiskFailed => {}
         }
     }
 
     fn reconnected(&mut self, peer: NodeId, _: &mut Effects<'_, Self>) {
-        self.next[peer.slot()] = Next::Any;
+        self.next[peer.slot()] = Expected::Any;
     }
 
     fn describe(_: &u64) -> MessageInfo {
@@ -100,51 +103,56 @@ impl Replica for Counter {
     }
 }
 
-fn plan(acts: Vec<(u64, Act, u64)>, seed: u64) -> Plan {
-    let share = Chance::per_billion(100_000_000);
+fn plan(actions: Vec<(u64, Action, u64)>, seed: u64) -> Plan {
+    let probability = Chance::per_billion(100_000_000);
     let latency = Distribution::uniform(MS, 30 * MS);
-    let all = LinkPlan { latency, loss: share, duplicate: share, reorder: share };
-    let at = |(at, act, lasts): (u64, Act, u64)| TimelineAct {
-        due: Due::At(at * MS),
-        act,
-        lasts: Some(lasts * MS),
+    let link = LinkPlan { latency, loss: probability, duplicate: probability, reorder: probability };
+    let to_entry = |(to_entry, action, duration): (u64, Action, u64)| TimelineEntry {
+        due: Trigger::At(to_entry * MS),
+        act: action,
+        lasts: Some(duration * MS),
         standing: false,
         note: None,
     };
     Plan {
         seed,
         run_for: 1_000 * MS,
-        network: NetworkPlan { all, links: Vec::new(), asymmetry: Chance::NEVER }.in_order(),
+        network: NetworkPlan { all: link, links: Vec::new(), asymmetry: Chance::NEVER }.in_order(),
         clients: Vec::new(),
-        timeline: acts.into_iter().map(at).collect(),
+        timeline: actions.into_iter().map(to_entry).collect(),
         ..crate::plan(crate::idle, &[])
     }
 }
 
 fn run(plan: Plan) -> Verdict {
     let settings = Settings { keep: Keep::All, ..Settings::default() };
-    Simulation::<Counting>::new().run(plan, &settings).expect("it is asked for nothing special")
+    Simulation::<SequenceSystem>::new().run(plan, &settings).expect("it is asked for nothing special")
 }
 
-/// Acts that disturb messages in every way.
-fn act() -> impl Strategy<Value = Act> {
+/// Generates every kind of action that disturbs message delivery.
+fn any_action() -> impl Strategy<Value = Action> {
     let target = (0..3u8).prop_map(|node| Target::node(NodeId(node)));
     let direction = prop_oneof![Just(Direction::Both), Just(Direction::In), Just(Direction::Out)];
-    let how = prop_oneof![
+    let interference = prop_oneof![
         Just(Interference::Drop),
         Just(Interference::Hold),
         Just(Interference::Delay(70 * MS)),
         Just(Interference::Duplicate(5 * MS)),
     ];
-    (0..7, target, direction, how, 0..7u64).prop_map(|(number, target, direction, how, from)| match number {
-        0 => Act::Crash(target),
-        1 => Act::Pause(target),
-        2 => Act::Isolate(target, direction),
-        3 => Act::Clog(target, direction),
-        4 => Act::Swizzle(Target::All),
-        5 => Act::Flap(target, 20 * MS),
-        _ => Act::Intercept(MessagePick { kind: None, from, to: 7, term: None, nth: None }, how),
-    })
+    (0..7, target, direction, interference, 0..7u64).prop_map(
+        |(kind, target, direction, interference, from)| match kind {
+            0 => Action::Crash(target),
+            1 => Action::Pause(target),
+            2 => Action::Isolate(target, direction),
+            3 => Action::Clog(target, direction),
+            4 => Action::Swizzle(Target::All),
+            5 => Action::Flap(target, 20 * MS),
+            _ => Action::Intercept(
+                MessageFilter { kind: None, from, to: 7, term: None, nth: None },
+                interference,
+            ),
+        },
+    )
 }
 
 proptest! {
@@ -153,30 +161,30 @@ proptest! {
     })]
 
     #[test]
-    fn whatever_happens_messages_arrive_in_order_and_without_gaps_until_the_connection_breaks(
-        acts in prop::collection::vec((0..900u64, act(), 1..200u64), 0..8), seed: u64,
+    fn ordered_links_deliver_in_sequence_within_a_connection(
+        actions in prop::collection::vec((0..900u64, any_action(), 1..200u64), 0..8), seed: u64,
     ) {
-        let verdict = run(plan(acts, seed));
+        let verdict = run(plan(actions, seed));
         prop_assert!(verdict.violation.is_none(), "{:?}", verdict.violation);
     }
 }
 
 #[test]
-fn links_that_do_not_keep_order_are_found_out() {
+fn reordering_link_fails_the_sequence_check() {
     let mut plan = plan(Vec::new(), 1);
     plan.network.all.reorder = Chance::per_billion(100_000_000);
     assert!(run(plan).violation.is_some());
 }
 
 #[test]
-fn a_cut_breaks_the_connection_and_both_hear_when_it_is_back() {
-    let verdict = run(plan(vec![(300, Act::Isolate(Target::node(NodeId(0)), Direction::Out), 200)], 1));
-    let connected = What::Received(Kind::Named(MessageName::new("Connected").unwrap()));
-    let news = verdict.trace.iter().filter(|record| record.what == connected);
-    let news: Vec<(u8, u8, bool)> =
-        news.map(|record| (record.node.0, record.peer.0, record.time >= 500 * MS)).collect();
-    assert_eq!(news.len(), 4, "{news:?}");
-    for both in [(0, 1), (1, 0), (0, 2), (2, 0)] {
-        assert!(news.contains(&(both.0, both.1, true)), "{news:?}");
+fn both_ends_are_notified_when_a_cut_link_reconnects() {
+    let verdict = run(plan(vec![(300, Action::Isolate(Target::node(NodeId(0)), Direction::Out), 200)], 1));
+    let connected = RecordKind::Received(Kind::Named(MessageName::new("Connected").unwrap()));
+    let reconnects = verdict.trace.iter().filter(|record| record.what == connected);
+    let reconnects: Vec<(u8, u8, bool)> =
+        reconnects.map(|record| (record.node.0, record.peer.0, record.time >= 500 * MS)).collect();
+    assert_eq!(reconnects.len(), 4, "{reconnects:?}");
+    for pair in [(0, 1), (1, 0), (0, 2), (2, 0)] {
+        assert!(reconnects.contains(&(pair.0, pair.1, true)), "{reconnects:?}");
     }
 }

@@ -1,82 +1,82 @@
-//! The contract between a system and the world, sentence by sentence.
+//! Tests of the contract between a system and the simulator, one guarantee at a time.
 //!
-//! The system under test is a probe: a replica that does what its script says when an event comes, and
-//! nothing else. Three of them make a cluster. What they did, and when, is read from the trace.
+//! The system under test is a probe: a node that only runs a script on each event. A cluster has three
+//! probes. Tests read from the trace what they did, and when.
 
-mod administered;
-mod applies;
+mod admin_requests;
+mod apply;
+mod check_quorum;
 mod combined_faults;
 mod connections;
-mod contact;
-mod excuses;
-mod explored;
-mod kept;
+mod explore;
+mod faults;
+mod liveness_probes;
 mod logs;
-mod mishaps;
-mod named;
+mod message_names;
 mod no_ops;
+mod per_node_options;
+mod persisted_bytes;
 mod pre_votes;
-mod probes;
-mod single;
+mod skipped_actions;
 mod snapshots;
+mod stall_excuses;
+mod stored_values;
 mod timers;
 mod traffic;
-mod undone;
-mod values;
-mod waives;
+mod waivers;
 
 use std::collections::BTreeMap;
 use std::sync::RwLock;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
-use whitewater_scenario::chance::Chance;
 use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::Chance;
 use whitewater_scenario::plan::{
-    Act, ClientPlan, ClockPlan, CrashLeaves, DiskPlan, Due, Expect, LinkPlan, NetworkPlan, Plan,
-    SystemConfig, Target, TimelineAct, Timing,
+    Action, ClientPlan, ClockPlan, CrashMode, DiskPlan, Expect, LinkPlan, NetworkPlan, Plan, SystemConfig,
+    Target, TimelineEntry, Timing, Trigger,
 };
+use whitewater_sim::contract_types::{HardState, Snapshot};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::trace::{Keep, Record, What};
+use whitewater_sim::trace::{Keep, Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, Verdict};
-use whitewater_sim::words::{HardState, Snapshot};
 
 const MS: u64 = 1_000_000;
 const N1: Target = Target::Nodes(1);
 
-/// What a probe does on an event. `None` stands for its start.
+/// A probe's event handler. The event is `None` at startup.
 type Script = fn(&mut Probe, Option<Event<'_, u64>>, &mut Effects<'_, Probe>);
 
-/// A script, and which case of it.
-struct Probing(Script, u64);
+/// The system of probes: a script, and a case number that selects a variant of it.
+struct ProbeSystem(Script, u64);
 
 #[derive(Clone)]
 struct Probe {
     script: Script,
     case: u64,
     node: NodeId,
-    luck: u64,
+    random_seed: u64,
     election_timeout: (u64, u64),
     role: Role,
-    /// What stands for the first entries, and the log after it.
+    /// The snapshot that replaces a prefix of the log. `log` holds the entries after it.
     snapshot: Snapshot,
     log: Vec<Entry>,
     changed_from: Option<Index>,
     last_applied: Index,
-    /// How long it promises to lead without a majority, and when it last heard from another node.
-    promise: Option<u64>,
-    heard: u64,
+    /// The declared CheckQuorum limit, and the time of the last message from another node.
+    check_quorum_limit: Option<u64>,
+    last_contact: u64,
 }
 
-impl System for Probing {
+impl System for ProbeSystem {
     type Replica = Probe;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        let number = choice.options.get("script").copied().ok_or(Unsupported("which script?".into()))?;
-        let script = SCRIPTS.read().expect("no writer panics")[number as usize];
-        Ok(Self(script, choice.options.get("case").copied().unwrap_or(0)))
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        let index = config.options.get("script").copied().ok_or(Unsupported("which script?".into()))?;
+        let script = SCRIPTS.read().expect("no writer panics")[index as usize];
+        Ok(Self(script, config.options.get("case").copied().unwrap_or(0)))
     }
 
     fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Probe>) -> Probe {
@@ -84,15 +84,15 @@ impl System for Probing {
             script: self.0,
             case: self.1,
             node: boot.node,
-            luck: boot.luck,
+            random_seed: boot.luck,
             election_timeout: boot.election_timeout,
             role: Role::Follower,
             snapshot: boot.snapshot,
             log: boot.log.to_vec(),
             changed_from: None,
             last_applied: 0,
-            promise: None,
-            heard: 0,
+            check_quorum_limit: None,
+            last_contact: 0,
         };
         (self.0)(&mut probe, None, effects);
         probe
@@ -133,7 +133,7 @@ impl Observe for Probe {
     }
 
     fn leads_unheard(&self) -> Option<u64> {
-        self.promise
+        self.check_quorum_limit
     }
 }
 
@@ -144,45 +144,48 @@ impl Replica for Probe {
         (self.script)(self, Some(event), effects);
     }
 
-    /// The high half of a message is the number of entries that it says it carries.
+    /// The upper 32 bits of a message are the number of entries that it claims to carry.
     fn describe(message: &u64) -> MessageInfo {
         MessageInfo { term: 1, entries: (*message >> 32) as u32, ..MessageInfo::default() }
     }
 
     fn called(message: &u64) -> Option<&'static str> {
-        named::NAMES.get((*message).checked_sub(named::FIRST)? as usize).copied()
+        message_names::NAMES.get((*message).checked_sub(message_names::FIRST_NAMED)? as usize).copied()
     }
 }
 
 /// The script of each plan made so far. Options are numbers, so a plan holds an index into this list.
 static SCRIPTS: RwLock<Vec<Script>> = RwLock::new(Vec::new());
 
-/// Runs a script for 100 ms with a timeline of acts at fixed times, and with the network and the disk taking
-/// a fixed time.
-fn run(script: Script, acts: &[(u64, Act)]) -> Verdict {
-    run_on(&mut Simulation::<Probing>::new(), script, acts)
+/// Runs a script for 400 ms with actions at fixed times, and constant network and disk latency.
+fn run(script: Script, actions: &[(u64, Action)]) -> Verdict {
+    run_on(&mut Simulation::<ProbeSystem>::new(), script, actions)
 }
 
-fn run_on(course: &mut Simulation<Probing>, script: Script, acts: &[(u64, Act)]) -> Verdict {
-    let at = |(time, act): &(u64, Act)| (*time, act.clone(), None);
-    run_for(course, script, &acts.iter().map(at).collect::<Vec<_>>())
+fn run_on(simulation: &mut Simulation<ProbeSystem>, script: Script, actions: &[(u64, Action)]) -> Verdict {
+    let without_duration = |(time, action): &(u64, Action)| (*time, action.clone(), None);
+    run_with_durations(simulation, script, &actions.iter().map(without_duration).collect::<Vec<_>>())
 }
 
-/// The same, with acts that end by themselves after some milliseconds.
-fn run_for(course: &mut Simulation<Probing>, script: Script, acts: &[(u64, Act, Option<u64>)]) -> Verdict {
+/// Like `run_on`, but each action may have a duration in milliseconds.
+fn run_with_durations(
+    simulation: &mut Simulation<ProbeSystem>,
+    script: Script,
+    actions: &[(u64, Action, Option<u64>)],
+) -> Verdict {
     let settings = Settings { keep: Keep::All, max_events: 100_000, history: true, ..Settings::default() };
-    course.run(plan(script, acts), &settings).expect("a probe has what is asked for")
+    simulation.run(plan(script, actions), &settings).expect("a probe has what is asked for")
 }
 
-fn plan(script: Script, acts: &[(u64, Act, Option<u64>)]) -> Plan {
+fn plan(script: Script, actions: &[(u64, Action, Option<u64>)]) -> Plan {
     let mut scripts = SCRIPTS.write().expect("no writer panics");
-    let number = scripts.len() as u64;
+    let index = scripts.len() as u64;
     scripts.push(script);
     drop(scripts);
-    let at = |(time, act, lasts): &(u64, Act, Option<u64>)| TimelineAct {
-        due: Due::At(time * MS),
-        act: act.clone(),
-        lasts: lasts.map(|lasts| lasts * MS),
+    let to_entry = |(time, action, duration): &(u64, Action, Option<u64>)| TimelineEntry {
+        due: Trigger::At(time * MS),
+        act: action.clone(),
+        lasts: duration.map(|duration| duration * MS),
         standing: false,
         note: None,
     };
@@ -195,7 +198,7 @@ fn plan(script: Script, acts: &[(u64, Act, Option<u64>)]) -> Plan {
         settles: true,
         system: SystemConfig {
             name: "probe".into(),
-            options: BTreeMap::from([("script".to_owned(), number)]),
+            options: BTreeMap::from([("script".to_owned(), index)]),
             bug: None,
         },
         timing: Timing { election_timeout_min: 150 * MS, election_timeout_max: 300 * MS, heartbeat: 50 * MS },
@@ -204,11 +207,11 @@ fn plan(script: Script, acts: &[(u64, Act, Option<u64>)]) -> Plan {
             links: Vec::new(),
             asymmetry: Chance::NEVER,
         },
-        disk: DiskPlan { sync: Distribution::constant(5 * MS), crash_leaves: CrashLeaves::Some },
+        disk: DiskPlan { sync: Distribution::constant(5 * MS), crash_leaves: CrashMode::Some },
         clock: ClockPlan::default(),
         stored: Vec::new(),
         clients: vec![ClientPlan { reads: Chance::ALWAYS, ..ClientPlan::writers(1, 100 * MS) }],
-        timeline: acts.iter().map(at).collect(),
+        timeline: actions.iter().map(to_entry).collect(),
         chaos: Vec::new(),
         measures: Vec::new(),
         expect: Vec::new(),
@@ -217,24 +220,23 @@ fn plan(script: Script, acts: &[(u64, Act, Option<u64>)]) -> Plan {
     }
 }
 
-/// When `what` happened to a node, in milliseconds, before the settle phase.
-fn times(verdict: &Verdict, node: u8, what: What) -> Vec<u64> {
-    records(verdict, node).filter(|record| record.what == what).map(|record| record.time / MS).collect()
+/// The times in milliseconds of a node's trace records of kind `kind`, before the recovery phase.
+fn times(verdict: &Verdict, node: u8, kind: RecordKind) -> Vec<u64> {
+    records(verdict, node).filter(|record| record.what == kind).map(|record| record.time / MS).collect()
 }
 
 fn records(verdict: &Verdict, node: u8) -> impl Iterator<Item = &Record> {
     verdict.trace.iter().filter(move |record| record.node == NodeId(node) && record.time < 400 * MS)
 }
 
-const SENT: What = What::Sent(whitewater_check::observe::Kind::Other);
-const RECEIVED: What = What::Received(whitewater_check::observe::Kind::Other);
+const SENT: RecordKind = RecordKind::Sent(whitewater_check::observe::Kind::Other);
+const RECEIVED: RecordKind = RecordKind::Received(whitewater_check::observe::Kind::Other);
 
-/// Never inlined, like any script this short: `plan` looks for its address, and of an inlined function each part of the
-/// program may have a copy at another one.
+/// A script that does nothing.
 #[inline(never)]
 fn idle(_: &mut Probe, _: Option<Event<'_, u64>>, _: &mut Effects<'_, Probe>) {}
 
-/// n1 writes, syncs and sends to n2; n2 does the same when it hears of it.
+/// n1 sends to n2, writes, syncs and sends again. On each message, n2 does the same towards n3.
 fn sync_then_send(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
     let to = match (probe.node.0, event) {
         (0, None) => NodeId(1),
@@ -248,7 +250,7 @@ fn sync_then_send(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mu
 }
 
 #[test]
-fn what_follows_a_sync_happens_when_it_is_through() {
+fn effects_after_a_sync_wait_for_it_to_complete() {
     let verdict = run(sync_then_send, &[]);
     assert_eq!(times(&verdict, 0, SENT), [0, 5]);
 }
@@ -261,7 +263,7 @@ fn events_that_arrive_during_a_sync_wait_in_the_inbox() {
     assert_eq!(times(&verdict, 1, SENT), [10, 15, 15, 20]);
 }
 
-/// n1 writes and starts a sync without waiting, twice; it tells n2 the token of each that comes back.
+/// n1 writes and starts an async sync, twice. It sends n2 the token of each sync that completes.
 fn two_async_syncs(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
     match event {
         None if probe.node.0 == 0 => {
@@ -277,10 +279,13 @@ fn two_async_syncs(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &m
 }
 
 #[test]
-fn an_async_sync_does_not_block_and_comes_back_in_order() {
+fn async_syncs_do_not_block_and_complete_in_order() {
     let verdict = run(two_async_syncs, &[]);
     assert_eq!(times(&verdict, 0, SENT), [0, 0, 5, 10]);
-    let tokens: Vec<u32> = records(&verdict, 0).filter(|r| r.what == What::Durable).map(|r| r.a).collect();
+    let tokens: Vec<u32> = records(&verdict, 0)
+        .filter(|record| record.what == RecordKind::Durable)
+        .map(|record| record.a)
+        .collect();
     assert_eq!(tokens, [7, 8]);
 }
 
@@ -294,24 +299,31 @@ fn writes_without_sync(probe: &mut Probe, event: Option<Event<'_, u64>>, effects
 }
 
 #[test]
-fn a_crash_keeps_what_was_synced_and_at_most_a_prefix_of_the_rest() {
+fn crash_keeps_synced_writes_and_a_prefix_of_unsynced_ones() {
     let n1 = Target::node(NodeId(0));
-    let verdict = run(writes_without_sync, &[(20, Act::Crash(n1)), (30, Act::Restart(n1))]);
-    let lives: Vec<u32> = records(&verdict, 0).filter(|r| r.what == What::Started).map(|r| r.a).collect();
-    assert_eq!(lives[0], 0);
-    assert!((1..=4).contains(&lives[1]), "{lives:?}");
-    let crash = records(&verdict, 0).find(|r| r.what == What::Crashed).unwrap();
-    assert_eq!((crash.a + crash.b, crash.a + 1), (3, lives[1]), "some survive, the rest is lost, in order");
+    let verdict = run(writes_without_sync, &[(20, Action::Crash(n1)), (30, Action::Restart(n1))]);
+    let recovered_lengths: Vec<u32> = records(&verdict, 0)
+        .filter(|record| record.what == RecordKind::Started)
+        .map(|record| record.a)
+        .collect();
+    assert_eq!(recovered_lengths[0], 0);
+    assert!((1..=4).contains(&recovered_lengths[1]), "{recovered_lengths:?}");
+    let crash = records(&verdict, 0).find(|record| record.what == RecordKind::Crashed).unwrap();
+    assert_eq!(
+        (crash.a + crash.b, crash.a + 1),
+        (3, recovered_lengths[1]),
+        "some survive, the rest is lost, in order"
+    );
 }
 
 #[test]
-fn a_crash_during_a_sync_may_lose_what_it_covers_and_drops_the_rest_of_the_list() {
-    let verdict = run(sync_then_send, &[(3, Act::Crash(Target::node(NodeId(0))))]);
+fn crash_during_a_sync_drops_the_pending_effects() {
+    let verdict = run(sync_then_send, &[(3, Action::Crash(Target::node(NodeId(0))))]);
     assert_eq!(times(&verdict, 0, SENT), [0], "what was sent stays sent, what was not is gone");
     assert_eq!(times(&verdict, 1, RECEIVED), [10]);
 }
 
-/// n1 holds itself for the leader, and then has to sync.
+/// n1 becomes leader, and then blocks on a sync.
 fn leads_after_sync(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
     if event.is_none() && probe.node.0 == 0 {
         probe.role = Role::Leader;
@@ -322,12 +334,12 @@ fn leads_after_sync(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &
 }
 
 #[test]
-fn a_step_is_observed_when_its_list_has_run_out() {
+fn step_is_observed_after_its_last_effect() {
     let verdict = run(leads_after_sync, &[]);
-    assert_eq!(times(&verdict, 0, What::Became(Role::Leader)), [5]);
+    assert_eq!(times(&verdict, 0, RecordKind::Became(Role::Leader)), [5]);
 }
 
-/// n1 sends three messages whenever it is asked.
+/// n1 sends three messages on every timer event.
 fn sends_three(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
     if probe.node.0 == 0 && matches!(event, Some(Event::Timer(_))) {
         (0..3).for_each(|n| effects.send(NodeId(1), &n));
@@ -336,35 +348,35 @@ fn sends_three(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut E
 }
 
 /// Runs [`sends_three`] with a slow client, because each request is a step and restarts the timer.
-fn run_sends_three(acts: &[(u64, Act)]) -> Verdict {
-    let acts: Vec<_> = acts.iter().map(|(time, act)| (*time, act.clone(), None)).collect();
+fn run_sends_three(actions: &[(u64, Action)]) -> Verdict {
+    let actions: Vec<_> = actions.iter().map(|(time, action)| (*time, action.clone(), None)).collect();
     let clients = vec![ClientPlan { reads: Chance::ALWAYS, ..ClientPlan::writers(1, 1_000 * MS) }];
-    let plan = Plan { clients, ..plan(sends_three, &acts) };
+    let plan = Plan { clients, ..plan(sends_three, &actions) };
     let settings = Settings { keep: Keep::All, max_events: 100_000, ..Settings::default() };
-    Simulation::<Probing>::new().run(plan, &settings).expect("a probe has what is asked for")
+    Simulation::<ProbeSystem>::new().run(plan, &settings).expect("a probe has what is asked for")
 }
 
 #[test]
-fn a_crash_in_the_middle_of_a_list_lets_the_first_effects_through() {
-    let crash = Act::CrashAfterEffects(Target::node(NodeId(0)), 2);
+fn mid_step_crash_executes_only_the_first_effects() {
+    let crash = Action::CrashAfterEffects(Target::node(NodeId(0)), 2);
     let verdict = run_sends_three(&[(60, crash)]);
     assert_eq!(times(&verdict, 0, SENT), [50, 50, 50, 100, 100]);
-    assert_eq!(times(&verdict, 0, What::Crashed), [100]);
+    assert_eq!(times(&verdict, 0, RecordKind::Crashed), [100]);
     assert_eq!(times(&verdict, 1, RECEIVED), [60, 60, 60, 110, 110]);
 }
 
 #[test]
-fn a_crash_in_a_step_with_fewer_effects_comes_at_its_end() {
-    let crash = Act::CrashAfterEffects(Target::node(NodeId(0)), 30);
+fn crash_after_more_effects_than_a_step_has_occurs_at_its_end() {
+    let crash = Action::CrashAfterEffects(Target::node(NodeId(0)), 30);
     let verdict = run_sends_three(&[(60, crash)]);
     assert_eq!(times(&verdict, 0, SENT), [50, 50, 50, 100, 100, 100]);
-    assert_eq!(times(&verdict, 0, What::Crashed), [100]);
+    assert_eq!(times(&verdict, 0, RecordKind::Crashed), [100]);
 }
 
 #[test]
-fn a_paused_process_finds_its_events_in_the_inbox() {
+fn paused_node_receives_queued_messages_on_resume() {
     let n2 = Target::node(NodeId(1));
-    let verdict = run_sends_three(&[(55, Act::Pause(n2)), (215, Act::Resume(n2))]);
+    let verdict = run_sends_three(&[(55, Action::Pause(n2)), (215, Action::Resume(n2))]);
     assert_eq!(
         times(&verdict, 1, RECEIVED)[..9],
         [215; 9],
@@ -373,9 +385,9 @@ fn a_paused_process_finds_its_events_in_the_inbox() {
 }
 
 #[test]
-fn messages_to_a_process_that_is_down_are_gone() {
+fn messages_to_a_crashed_node_are_lost() {
     let n2 = Target::node(NodeId(1));
-    let verdict = run_sends_three(&[(55, Act::Crash(n2)), (90, Act::Restart(n2))]);
+    let verdict = run_sends_three(&[(55, Action::Crash(n2)), (90, Action::Restart(n2))]);
     assert_eq!(times(&verdict, 1, RECEIVED)[..3], [110; 3]);
 }
 
@@ -385,23 +397,23 @@ fn panics(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effect
 }
 
 #[test]
-fn a_panic_of_the_system_is_a_finding_and_the_runner_goes_on() {
-    let mut course = Simulation::new();
-    let violation = run_on(&mut course, panics, &[]).violation.unwrap();
+fn system_panic_is_a_violation_and_the_runner_stays_usable() {
+    let mut simulation = Simulation::new();
+    let violation = run_on(&mut simulation, panics, &[]).violation.unwrap();
     assert_eq!(
         (violation.property, violation.at.time, violation.at.node),
         (Property::Panicked, 20 * MS, NodeId(1))
     );
     assert!(violation.facts[0].text.contains("the probe of n2 gives up"), "{violation:?}");
-    let again = run_on(&mut course, sync_then_send, &[]);
-    assert_eq!(again.digest, run(sync_then_send, &[]).digest);
+    let rerun = run_on(&mut simulation, sync_then_send, &[]);
+    assert_eq!(rerun.digest, run(sync_then_send, &[]).digest);
 }
 
 #[test]
-fn a_system_that_panics_when_it_is_configured_refuses_the_plan() {
+fn panic_in_configure_rejects_the_plan() {
     let mut plan = plan(panics, &[]);
     plan.system.options.insert("script".to_owned(), 1 << 20);
-    let refusal = Simulation::<Probing>::new().run(plan, &Settings::default()).unwrap_err().0;
+    let refusal = Simulation::<ProbeSystem>::new().run(plan, &Settings::default()).unwrap_err().0;
     assert!(
         refusal.contains("`System::configure` panicked") && refusal.contains("out of bounds"),
         "{refusal}"
@@ -409,9 +421,9 @@ fn a_system_that_panics_when_it_is_configured_refuses_the_plan() {
 }
 
 #[test]
-fn a_panic_can_be_what_is_expected() {
+fn expected_panic_passes() {
     let plan = Plan { expect: vec![Expect::Violates(Property::Panicked)], ..plan(panics, &[]) };
-    let verdict = Simulation::<Probing>::new().run(plan, &Settings::default()).unwrap();
+    let verdict = Simulation::<ProbeSystem>::new().run(plan, &Settings::default()).unwrap();
     assert_eq!(verdict.outcome(), Outcome::Held, "{:?}", verdict.expected);
 }
 
@@ -424,20 +436,20 @@ fn sends_to_itself(probe: &mut Probe, _: Option<Event<'_, u64>>, effects: &mut E
 }
 
 #[test]
-fn effects_that_make_no_sense_are_findings_that_say_so() {
-    for (script, words) in [
+fn invalid_effects_are_reported_as_contract_violations() {
+    for (script, expected) in [
         (leaves_a_gap_in_the_log as Script, "leaves a gap"),
         (sends_to_itself as Script, "not one of its peers"),
     ] {
         let violation = run(script, &[]).violation.unwrap();
-        assert!(violation.facts[0].text.contains(words), "{violation:?}");
+        assert!(violation.facts[0].text.contains(expected), "{violation:?}");
         assert!(violation.facts[0].text.starts_with("n1 broke the simulator contract: "), "{violation:?}");
     }
 }
 
 #[test]
-fn a_cluster_that_does_nothing_is_stalled_and_the_verdict_says_why() {
+fn idle_cluster_fails_liveness_for_lack_of_a_leader() {
     let verdict = run(idle, &[]);
-    let settles = verdict.expected.iter().find(|expected| expected.what.contains("settles")).unwrap();
-    assert!(!settles.held && settles.measured.contains("there is no leader"), "{settles:?}");
+    let recovery = verdict.expected.iter().find(|expected| expected.what.contains("settles")).unwrap();
+    assert!(!recovery.held && recovery.measured.contains("there is no leader"), "{recovery:?}");
 }

@@ -1,14 +1,14 @@
-//! Snapshots that end before the no-ops that were applied last.
+//! Snapshots whose last index precedes trailing no-op entries that were already applied.
 
-use crate::{Probe, Probing, plan};
+use crate::{Probe, ProbeSystem, plan};
 use whitewater_check::property::Property;
+use whitewater_sim::contract_types::Snapshot;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::words::Snapshot;
 
 /// Applies two no-ops, restores their state as a snapshot at index 1, and applies entry 2 again.
-fn rewinds(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
+fn restores_before_no_op(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
     if event.is_some() {
         return;
     }
@@ -19,14 +19,14 @@ fn rewinds(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effec
 }
 
 #[test]
-fn only_a_capture_that_ignores_no_ops_may_end_before_them() {
-    for (case, fails) in [(0, true), (1, false)] {
-        let mut plan = plan(rewinds, &[]);
+fn snapshot_may_omit_applied_no_ops_only_if_captured_ignoring_them() {
+    for (case, should_fail) in [(0, true), (1, false)] {
+        let mut plan = plan(restores_before_no_op, &[]);
         plan.system.options.insert("case".to_owned(), case);
-        let verdict = Simulation::<Probing>::new().run(plan, &Settings::default()).unwrap();
+        let verdict = Simulation::<ProbeSystem>::new().run(plan, &Settings::default()).unwrap();
         assert_eq!(
-            verdict.found_of(Property::StateMachineSafety).is_some(),
-            fails,
+            verdict.failure_of(Property::StateMachineSafety).is_some(),
+            should_fail,
             "{:?}",
             verdict.violation
         );

@@ -1,4 +1,4 @@
-//! Adapters for Raft libraries of other projects.
+//! Adapters for third-party Raft libraries.
 
 pub mod noraft;
 #[cfg(feature = "omnipaxos")]

@@ -1,12 +1,13 @@
 //! Adapter for the crate omnipaxos: Sequence Paxos with a ballot leader election.
 //!
-//! A ballot stands for a term, and AcceptSync for AppendEntries. The crate's durable state has two ballots
-//! and the decided index. They are kept beside the log, in the same records.
+//! Ballots map to terms, and AcceptSync to AppendEntries. The crate's durable state consists of two
+//! ballots and the decided index, which are stored in the same records as the log.
 //!
-//! The crate needs connections that keep order, and wants to hear when one is back. So run it with
-//! `--set network.in_order=true`. On other networks it violates properties that it never promised there.
+//! The crate requires ordered connections and a notification on reconnect, so run it with
+//! `--set network.in_order=true`. On other networks it violates properties, but it makes no
+//! guarantees for them.
 //!
-//! A Paxos leader decides entries of earlier ballots, which Raft forbids. So the system waives
+//! A Paxos leader decides entries from earlier ballots, which Raft forbids, so this system waives
 //! [`Property::CommittedByTheRule`].
 
 use omnipaxos::ballot_leader_election::Ballot;
@@ -22,19 +23,19 @@ use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::SystemConfig;
+use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Timer};
 
-/// The system omnipaxos. It has no options and takes no snapshots.
+/// The omnipaxos system. It has no options and takes no snapshots.
 #[derive(Clone, Copy, Debug)]
 pub struct Omnipaxos;
 
 impl System for Omnipaxos {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        match choice.options.keys().chain(&choice.bug).next() {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        match config.options.keys().chain(&config.bug).next() {
             Some(name) => Err(Unsupported(format!("omnipaxos has no option or bug `{name}`"))),
             None => Ok(Self),
         }
@@ -44,66 +45,70 @@ impl System for Omnipaxos {
         &[Property::CommittedByTheRule]
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let nodes = (0..boot.voters).map(|node| theirs(NodeId(node))).collect();
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let nodes = (0..start_state.voters).map(|node| to_paxos_id(NodeId(node))).collect();
         let cluster_config = ClusterConfig { configuration_id: 1, nodes, flexible_quorum: None };
         let server_config = ServerConfig {
-            pid: theirs(boot.node),
-            election_tick_timeout: (boot.election_timeout.0 / boot.heartbeat).max(1),
-            resend_message_tick_timeout: 2 * boot.election_timeout.1 / boot.heartbeat,
+            pid: to_paxos_id(start_state.node),
+            election_tick_timeout: (start_state.election_timeout.0 / start_state.heartbeat).max(1),
+            resend_message_tick_timeout: 2 * start_state.election_timeout.1 / start_state.heartbeat,
             flush_batch_tick_timeout: 1,
             ..ServerConfig::default()
         };
-        let log = boot.log.iter().map(|entry| Proposal { command: entry.command, term: entry.term });
-        let state = State { ballots: Ballots::read(effects.kept()), log: log.collect(), records: Vec::new() };
-        let disk = Disk(Rc::new(RefCell::new(state)));
-        let paxos = OmniPaxosConfig { cluster_config, server_config }.build(disk.clone());
-        effects.set_interval_timer(1_000 + boot.luck % boot.heartbeat);
+        let log = start_state.log.iter().map(|entry| Proposal { command: entry.command, term: entry.term });
+        let state = StorageState {
+            paxos_state: PaxosState::from_bytes(effects.kept()),
+            log: log.collect(),
+            pending_records: Vec::new(),
+        };
+        let storage = RecordingStorage(Rc::new(RefCell::new(state)));
+        let paxos = OmniPaxosConfig { cluster_config, server_config }.build(storage.clone());
+        effects.set_interval_timer(1_000 + start_state.luck % start_state.heartbeat);
         let mut server = Server {
-            id: boot.node,
+            id: start_state.node,
             paxos: paxos.expect("the configuration is valid"),
-            disk,
-            tick: boot.heartbeat,
+            storage,
+            tick_interval: start_state.heartbeat,
             applied: 0,
             changed_from: None,
         };
-        server.carry_out(effects);
+        server.flush(effects);
         server
     }
 }
 
-/// The durable state besides the log.
+/// The durable state other than the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-struct Ballots {
+struct PaxosState {
     promise: Option<Ballot>,
     accepted: Option<Ballot>,
     decided: usize,
 }
 
-impl Ballots {
-    /// The state as five numbers: two for each ballot, and the decided index. The configuration and the priority of a
-    /// ballot never change here.
-    fn bytes(&self) -> Vec<u8> {
+impl PaxosState {
+    /// Encodes the state as five integers: two per ballot, then the decided index. A ballot's
+    /// configuration ID and priority are constant here, so they are omitted.
+    fn to_bytes(self) -> Vec<u8> {
         let ballot =
             |ballot: Option<Ballot>| ballot.map_or([0, 0], |ballot| [u64::from(ballot.n), ballot.pid]);
         let numbers = [ballot(self.promise), ballot(self.accepted)].concat();
         numbers.into_iter().chain([self.decided as u64]).flat_map(u64::to_le_bytes).collect()
     }
 
-    fn read(bytes: &[u8]) -> Self {
-        let number = |place: usize| {
-            let bytes = bytes.get(8 * place..8 * place + 8).unwrap_or(&[0; 8]);
+    fn from_bytes(bytes: &[u8]) -> Self {
+        let read_u64 = |i: usize| {
+            let bytes = bytes.get(8 * i..8 * i + 8).unwrap_or(&[0; 8]);
             u64::from_le_bytes(bytes.try_into().expect("it has eight bytes"))
         };
-        let ballot = |place| {
-            let (n, pid) = (number(place) as u32, number(place + 1));
+        let read_ballot = |i| {
+            let (n, pid) = (read_u64(i) as u32, read_u64(i + 1));
             (pid > 0).then(|| Ballot::with(1, n, 0, pid))
         };
-        Self { promise: ballot(0), accepted: ballot(2), decided: number(4) as usize }
+        Self { promise: read_ballot(0), accepted: read_ballot(2), decided: read_u64(4) as usize }
     }
 }
 
-/// A command, and the ballot in which it was first accepted, as a term.
+/// A command and the ballot in which it was first accepted, encoded as a term.
 #[derive(Clone, Copy, Debug)]
 pub struct Proposal {
     command: Option<Command>,
@@ -114,35 +119,35 @@ impl TheirEntry for Proposal {
     type Snapshot = NoSnapshot;
 }
 
-/// A record that the crate writes in one piece: its ballots, and the entries that replace the log from an index on.
-type Record = (Ballots, Option<(usize, Vec<Proposal>)>);
+/// One atomic write: the Paxos state and, optionally, a new log suffix with its start offset.
+type Record = (PaxosState, Option<(usize, Vec<Proposal>)>);
 
 #[derive(Debug)]
-struct State {
-    ballots: Ballots,
+struct StorageState {
+    paxos_state: PaxosState,
     log: Vec<Proposal>,
-    /// The records that are still to be written.
-    records: Vec<Record>,
+    /// Records not yet written to the simulated disk.
+    pending_records: Vec<Record>,
 }
 
-impl State {
-    /// Adds entries at the end of the log. A node that appends does so in the ballot that it has promised.
+impl StorageState {
+    /// Appends entries under the currently promised ballot. Returns the offset of the first.
     fn append(&mut self, entries: impl IntoIterator<Item = Proposal>) -> usize {
-        let (from, term) = (self.log.len(), self.ballots.promise.map_or(0, term));
+        let (from, term) = (self.log.len(), self.paxos_state.promise.map_or(0, ballot_to_term));
         self.log.extend(entries.into_iter().map(|entry| Proposal { term, ..entry }));
         from
     }
 }
 
-/// The storage of a node, in memory. It notes what was written.
+/// A node's in-memory storage, which records every write.
 #[derive(Clone, Debug)]
-struct Disk(Rc<RefCell<State>>);
+struct RecordingStorage(Rc<RefCell<StorageState>>);
 
-impl Storage<Proposal> for Disk {
+impl Storage<Proposal> for RecordingStorage {
     fn write_atomically(&mut self, operations: Vec<StorageOp<Proposal>>) -> StorageResult<()> {
         let state = &mut *self.0.borrow_mut();
-        let before = (state.ballots, state.log.len());
-        let mut changed: Option<usize> = None;
+        let before = (state.paxos_state, state.log.len());
+        let mut changed_from: Option<usize> = None;
         for operation in operations {
             let from = match operation {
                 StorageOp::AppendEntry(entry) => state.append([entry]),
@@ -153,15 +158,15 @@ impl Storage<Proposal> for Disk {
                     from
                 }
                 StorageOp::SetPromise(ballot) => {
-                    state.ballots.promise = Some(ballot);
+                    state.paxos_state.promise = Some(ballot);
                     continue;
                 }
                 StorageOp::SetAcceptedRound(ballot) => {
-                    state.ballots.accepted = Some(ballot);
+                    state.paxos_state.accepted = Some(ballot);
                     continue;
                 }
                 StorageOp::SetDecidedIndex(index) => {
-                    state.ballots.decided = index;
+                    state.paxos_state.decided = index;
                     continue;
                 }
                 StorageOp::SetStopsign(None) => continue,
@@ -172,13 +177,13 @@ impl Storage<Proposal> for Disk {
                     panic!("the log is never compacted, and the cluster never changes")
                 }
             };
-            changed = Some(changed.map_or(from, |lowest| lowest.min(from)));
+            changed_from = Some(changed_from.map_or(from, |lowest| lowest.min(from)));
         }
-        let suffix = changed.map(|from| (from, state.log[from..].to_vec()));
-        // With every tick the crate appends what it has gathered, which is often nothing.
-        let adds = suffix.as_ref().is_some_and(|(_, entries)| !entries.is_empty());
-        if adds || (state.ballots, state.log.len()) != before {
-            state.records.push((state.ballots, suffix));
+        let suffix = changed_from.map(|from| (from, state.log[from..].to_vec()));
+        // The crate flushes its batch of entries on every tick, and the batch is often empty.
+        let has_new_entries = suffix.as_ref().is_some_and(|(_, entries)| !entries.is_empty());
+        if has_new_entries || (state.paxos_state, state.log.len()) != before {
+            state.pending_records.push((state.paxos_state, suffix));
         }
         Ok(())
     }
@@ -204,7 +209,7 @@ impl Storage<Proposal> for Disk {
     }
 
     fn get_decided_idx(&self) -> StorageResult<usize> {
-        Ok(self.0.borrow().ballots.decided)
+        Ok(self.0.borrow().paxos_state.decided)
     }
 
     fn set_accepted_round(&mut self, ballot: Ballot) -> StorageResult<()> {
@@ -212,7 +217,7 @@ impl Storage<Proposal> for Disk {
     }
 
     fn get_accepted_round(&self) -> StorageResult<Option<Ballot>> {
-        Ok(self.0.borrow().ballots.accepted)
+        Ok(self.0.borrow().paxos_state.accepted)
     }
 
     fn get_entries(&self, from: usize, to: usize) -> StorageResult<Vec<Proposal>> {
@@ -228,7 +233,7 @@ impl Storage<Proposal> for Disk {
     }
 
     fn get_promise(&self) -> StorageResult<Option<Ballot>> {
-        Ok(self.0.borrow().ballots.promise)
+        Ok(self.0.borrow().paxos_state.promise)
     }
 
     fn set_stopsign(&mut self, _: Option<StopSign>) -> StorageResult<()> {
@@ -263,9 +268,9 @@ impl Storage<Proposal> for Disk {
 /// An omnipaxos node.
 pub struct Server {
     id: NodeId,
-    paxos: OmniPaxos<Proposal, Disk>,
-    disk: Disk,
-    tick: Nanos,
+    paxos: OmniPaxos<Proposal, RecordingStorage>,
+    storage: RecordingStorage,
+    tick_interval: Nanos,
     applied: usize,
     changed_from: Option<Index>,
 }
@@ -276,7 +281,7 @@ impl fmt::Debug for Server {
     }
 }
 
-/// A message of omnipaxos. `None` only in memory that is not in use.
+/// An omnipaxos message. `None` is only a placeholder for unused message slots.
 pub type Wire = Option<Message<Proposal>>;
 
 impl Replica for Server {
@@ -285,27 +290,29 @@ impl Replica for Server {
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         match event {
             Event::Timer(Timer::Interval) => {
-                effects.set_interval_timer(self.tick);
+                effects.set_interval_timer(self.tick_interval);
                 self.paxos.tick();
             }
             Event::Timer(Timer::Election) => self.paxos.try_become_leader(),
             Event::Message { message: Some(message), .. } => self.paxos.handle_incoming(message.clone()),
             Event::Request { command, .. } => match self.paxos.get_current_leader() {
-                Some((leader, _)) if leader == theirs(self.id) => {
+                Some((leader, _)) if leader == to_paxos_id(self.id) => {
                     let proposal = Proposal { command: Some(command), term: 0 };
                     self.paxos.append(proposal).expect("the cluster never changes");
                 }
-                leader => effects.refuse(command, NotLeader { hint: leader.map(|(leader, _)| ours(leader)) }),
+                leader => {
+                    effects.refuse(command, NotLeader { hint: leader.map(|(leader, _)| to_sim_id(leader)) })
+                }
             },
             Event::DiskFailed => return effects.halt(),
             Event::Message { message: None, .. } | Event::Durable(_) => {}
         }
-        self.carry_out(effects);
+        self.flush(effects);
     }
 
     fn reconnected(&mut self, peer: NodeId, effects: &mut Effects<'_, Self>) {
-        self.paxos.reconnected(theirs(peer));
-        self.carry_out(effects);
+        self.paxos.reconnected(to_paxos_id(peer));
+        self.flush(effects);
     }
 
     fn called(message: &Wire) -> Option<&'static str> {
@@ -333,25 +340,25 @@ impl Replica for Server {
 
     fn describe(message: &Wire) -> MessageInfo {
         let Some(Message::SequencePaxos(message)) = message else { return MessageInfo::default() };
-        let of = |ballot| MessageInfo { term: term(ballot), ..MessageInfo::default() };
+        let base_info = |ballot| MessageInfo { term: ballot_to_term(ballot), ..MessageInfo::default() };
         match &message.msg {
-            PaxosMsg::Prepare(call) => of(call.n),
-            PaxosMsg::Promise(reply) => of(reply.n),
-            PaxosMsg::NotAccepted(reply) => of(reply.n),
-            PaxosMsg::AcceptDecide(call) => of(call.n),
-            PaxosMsg::Decide(call) => of(call.n),
-            PaxosMsg::AcceptSync(call) => MessageInfo {
+            PaxosMsg::Prepare(request) => base_info(request.n),
+            PaxosMsg::Promise(reply) => base_info(reply.n),
+            PaxosMsg::NotAccepted(reply) => base_info(reply.n),
+            PaxosMsg::AcceptDecide(request) => base_info(request.n),
+            PaxosMsg::Decide(request) => base_info(request.n),
+            PaxosMsg::AcceptSync(request) => MessageInfo {
                 kind: Kind::AppendEntries,
-                commit_index: Some(call.decided_idx as Index),
-                prev_log_index: call.log_sync.sync_idx as Index,
-                entries: call.log_sync.suffix.len() as u32,
-                ..of(call.n)
+                commit_index: Some(request.decided_idx as Index),
+                prev_log_index: request.log_sync.sync_idx as Index,
+                entries: request.log_sync.suffix.len() as u32,
+                ..base_info(request.n)
             },
             PaxosMsg::Accepted(reply) => MessageInfo {
                 kind: Kind::AppendEntriesReply,
                 granted: Some(true),
                 acknowledged: Some(reply.accepted_idx as Index),
-                ..of(reply.n)
+                ..base_info(reply.n)
             },
             PaxosMsg::PrepareReq(_)
             | PaxosMsg::ProposalForward(_)
@@ -365,22 +372,22 @@ impl Replica for Server {
 impl Observe for Server {
     fn look(&self) -> Observation {
         let role = match self.paxos.get_current_leader() {
-            Some((leader, true)) if leader == theirs(self.id) => Role::Leader,
-            Some((leader, false)) if leader == theirs(self.id) => Role::Candidate,
+            Some((leader, true)) if leader == to_paxos_id(self.id) => Role::Leader,
+            Some((leader, false)) if leader == to_paxos_id(self.id) => Role::Candidate,
             _ => Role::Follower,
         };
         Observation {
             role,
-            term: term(self.paxos.get_promise()),
+            term: ballot_to_term(self.paxos.get_promise()),
             commit_index: self.paxos.get_decided_idx() as Index,
             last_applied: self.applied as Index,
-            last_index: self.disk.0.borrow().log.len() as Index,
+            last_index: self.storage.0.borrow().log.len() as Index,
             changed_from: self.changed_from,
         }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        let Proposal { command, term } = self.disk.0.borrow().log[index as usize - 1];
+        let Proposal { command, term } = self.storage.0.borrow().log[index as usize - 1];
         Entry { term, command }
     }
 
@@ -390,57 +397,58 @@ impl Observe for Server {
 }
 
 impl Server {
-    /// Writes what the crate has stored, then sends its messages, then applies what is decided.
-    fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
-        let records = std::mem::take(&mut self.disk.0.borrow_mut().records);
-        let writes = !records.is_empty();
-        for (ballots, suffix) in records {
-            let entries: Vec<Entry> = suffix.iter().flat_map(|(_, entries)| entries).map(entry).collect();
+    /// Persists pending writes, sends outgoing messages, then applies decided entries.
+    fn flush(&mut self, effects: &mut Effects<'_, Self>) {
+        let records = std::mem::take(&mut self.storage.0.borrow_mut().pending_records);
+        let needs_sync = !records.is_empty();
+        for (paxos_state, suffix) in records {
+            let entries: Vec<Entry> =
+                suffix.iter().flat_map(|(_, entries)| entries).map(to_sim_entry).collect();
             let from = suffix.map(|(from, _)| from as Index + 1);
             self.changed_from = self.changed_from.into_iter().chain(from).min();
-            effects.keep(&ballots.bytes());
-            let hard_state = HardState { term: ballots.promise.map_or(0, term), vote: None };
+            effects.keep(&paxos_state.to_bytes());
+            let hard_state = HardState { term: paxos_state.promise.map_or(0, ballot_to_term), vote: None };
             effects.write(Some(hard_state), from.map(|from| (from, entries.as_slice())));
         }
-        if writes {
+        if needs_sync {
             effects.sync();
         }
         let mut messages = Vec::new();
         self.paxos.take_outgoing_messages(&mut messages);
         for message in messages {
-            effects.send(ours(message.get_receiver()), &Some(message));
+            effects.send(to_sim_id(message.get_receiver()), &Some(message));
         }
         self.apply(effects);
     }
 
     fn apply(&mut self, effects: &mut Effects<'_, Self>) {
-        let leads = self.look().role == Role::Leader;
+        let is_leader = self.look().role == Role::Leader;
         while self.applied < self.paxos.get_decided_idx() {
             self.applied += 1;
-            let Entry { term: accepted, command } = self.entry(self.applied as Index);
+            let Entry { term: accepted_term, command } = self.entry(self.applied as Index);
             effects.apply(self.applied as Index, command);
-            let mine = leads && accepted == term(self.paxos.get_promise());
-            if let Some(command) = command.filter(|_| mine) {
+            let should_reply = is_leader && accepted_term == ballot_to_term(self.paxos.get_promise());
+            if let Some(command) = command.filter(|_| should_reply) {
                 effects.reply(command, self.applied as Index);
             }
         }
     }
 }
 
-fn entry(proposal: &Proposal) -> Entry {
+fn to_sim_entry(proposal: &Proposal) -> Entry {
     Entry { term: proposal.term, command: proposal.command }
 }
 
-/// A ballot as a term: its number, and the node that it belongs to in the lowest bits.
-fn term(ballot: Ballot) -> Term {
+/// Encodes a ballot as a term: the ballot number in the high bits, its node in the low six.
+fn ballot_to_term(ballot: Ballot) -> Term {
     u64::from(ballot.n) << 6 | ballot.pid
 }
 
-/// The crate counts nodes from 1.
-fn theirs(node: NodeId) -> u64 {
+/// Converts a node ID to the crate's numbering, which starts at 1.
+fn to_paxos_id(node: NodeId) -> u64 {
     u64::from(node.0) + 1
 }
 
-fn ours(id: u64) -> NodeId {
+fn to_sim_id(id: u64) -> NodeId {
     NodeId(id as u8 - 1)
 }

@@ -1,10 +1,11 @@
-//! Adapter for the crate raft-consensus, which calls back: for its log, its state machine, messages, clients and timers.
+//! Adapter for the crate raft-consensus, which uses callbacks for its log, state machine, messages,
+//! client replies and timers.
 //!
-//! `Shared` is all of these at once, so that the calls are noted in one order. The adapter does what was asked for in
-//! this order, and syncs what was written before anything else happens. The crate has an election timer and a heartbeat
-//! timer for each peer; these have the number of the peer.
+//! `SimulatedIo` implements all of them, so the calls are recorded in a single order. The adapter
+//! executes them in that order, and fsyncs writes before any other operation. The crate has an
+//! election timer and one heartbeat timer per peer, whose timer ID is the peer's ID.
 //!
-//! The crate returns an error for a message that it refuses. That is as if the message had not come.
+//! The crate returns an error for a message that it rejects. The adapter treats the message as lost.
 
 use raft_consensus::consensus::Consensus;
 use raft_consensus::handler::ConsensusHandler;
@@ -21,122 +22,131 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::plan::SystemConfig;
+use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Timer};
 
-/// The system raft-consensus. It has no options and takes no snapshots. Reads go through the log.
+/// The raft-consensus system. It has no options and takes no snapshots. Reads go through the log.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftConsensus;
 
 impl System for RaftConsensus {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        match choice.options.keys().chain(&choice.bug).next() {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        match config.options.keys().chain(&config.bug).next() {
             Some(name) => Err(Unsupported(format!("raft-consensus has no option or bug `{name}`"))),
             None => Ok(Self),
         }
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let state = State { hard_state: boot.hard_state, log: boot.log.to_vec(), asked: Vec::new() };
-        let shared = Shared(Arc::new(Mutex::new(state)));
-        let peers = (0..boot.voters).map(NodeId).filter(|peer| *peer != boot.node).map(theirs).collect();
-        let raft = Consensus::new(theirs(boot.node), peers, shared.clone(), shared.clone());
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let state = IoState {
+            hard_state: start_state.hard_state,
+            log: start_state.log.to_vec(),
+            pending: Vec::new(),
+        };
+        let io = SimulatedIo(Arc::new(Mutex::new(state)));
+        let peers = (0..start_state.voters)
+            .map(NodeId)
+            .filter(|peer| *peer != start_state.node)
+            .map(to_server_id)
+            .collect();
+        let raft = Consensus::new(to_server_id(start_state.node), peers, io.clone(), io.clone());
         let raft = raft.expect("the log can be read");
         let mut server =
-            Server { raft, shared, heartbeat: boot.heartbeat, applied: Vec::new(), changed_from: None };
-        server.raft.init(&mut server.shared);
-        server.carry_out(effects);
+            Server { raft, io, heartbeat: start_state.heartbeat, applied: Vec::new(), changed_from: None };
+        server.raft.init(&mut server.io);
+        server.process_requests(effects);
         server
     }
 }
 
-/// Something that the crate asked for.
+/// An operation requested by the crate.
 #[derive(Debug)]
-enum Asked {
-    HardState(HardState),
-    /// These entries replace the log from an index on.
-    Suffix(Index, Vec<Entry>),
+enum IoRequest {
+    WriteHardState(HardState),
+    /// Replaces the log suffix starting at this index with these entries.
+    WriteSuffix(Index, Vec<Entry>),
     Send(ServerId, PeerMessage),
-    Answer(ClientId, ClientResponse),
-    Set(ConsensusTimeout),
-    Clear(ConsensusTimeout),
+    Reply(ClientId, ClientResponse),
+    SetTimer(ConsensusTimeout),
+    ClearTimer(ConsensusTimeout),
     Apply(Command),
 }
 
 #[derive(Debug)]
-struct State {
+struct IoState {
     hard_state: HardState,
     log: Vec<Entry>,
-    asked: Vec<Asked>,
+    pending: Vec<IoRequest>,
 }
 
-/// The log, the state machine and the handler of a node. The crate wants a state machine that threads can share.
+/// A node's log, state machine and handler. The mutex is needed because the crate requires a
+/// thread-safe state machine.
 #[derive(Clone, Debug)]
-struct Shared(Arc<Mutex<State>>);
+struct SimulatedIo(Arc<Mutex<IoState>>);
 
-impl Shared {
-    fn get(&self) -> MutexGuard<'_, State> {
+impl SimulatedIo {
+    fn lock(&self) -> MutexGuard<'_, IoState> {
         self.0.lock().expect("there is one thread")
     }
 
-    fn note(&self, asked: Asked) {
-        self.get().asked.push(asked);
+    fn enqueue(&self, request: IoRequest) {
+        self.lock().pending.push(request);
     }
 
-    fn set(&self, hard_state: HardState) {
-        self.get().hard_state = hard_state;
-        self.note(Asked::HardState(hard_state));
+    fn set_hard_state(&self, hard_state: HardState) {
+        self.lock().hard_state = hard_state;
+        self.enqueue(IoRequest::WriteHardState(hard_state));
     }
 }
 
-impl Log for Shared {
+impl Log for SimulatedIo {
     type Error = Error;
 
     fn current_term(&self) -> Result<Term, Error> {
-        Ok(Term(self.get().hard_state.term))
+        Ok(Term(self.lock().hard_state.term))
     }
 
     fn set_current_term(&mut self, term: Term) -> Result<(), Error> {
-        self.set(HardState { term: term.0, vote: None });
+        self.set_hard_state(HardState { term: term.0, vote: None });
         Ok(())
     }
 
     fn inc_current_term(&mut self) -> Result<Term, Error> {
-        let term = self.get().hard_state.term + 1;
-        self.set(HardState { term, vote: None });
+        let term = self.lock().hard_state.term + 1;
+        self.set_hard_state(HardState { term, vote: None });
         Ok(Term(term))
     }
 
     fn voted_for(&self) -> Result<Option<ServerId>, Error> {
-        Ok(self.get().hard_state.vote.map(theirs))
+        Ok(self.lock().hard_state.vote.map(to_server_id))
     }
 
     fn set_voted_for(&mut self, server: ServerId) -> Result<(), Error> {
-        let term = self.get().hard_state.term;
-        self.set(HardState { term, vote: Some(ours(server)) });
+        let term = self.lock().hard_state.term;
+        self.set_hard_state(HardState { term, vote: Some(to_sim_id(server)) });
         Ok(())
     }
 
     fn latest_log_index(&self) -> Result<LogIndex, Error> {
-        Ok(LogIndex(self.get().log.len() as u64))
+        Ok(LogIndex(self.lock().log.len() as u64))
     }
 
     fn latest_log_term(&self) -> Result<Term, Error> {
-        Ok(Term(self.get().log.last().map_or(0, |entry| entry.term)))
+        Ok(Term(self.lock().log.last().map_or(0, |entry| entry.term)))
     }
 
     fn entry<W: Write>(&self, index: LogIndex, buf: Option<W>) -> Result<Term, Error> {
-        let entry = *self.get().log.get(index.0 as usize - 1).ok_or(Error::BadIndex)?;
+        let entry = *self.lock().log.get(index.0 as usize - 1).ok_or(Error::BadIndex)?;
         if let Some(mut buf) = buf {
             buf.write_all(&entry.command.map_or(0, Command::word).to_le_bytes())?;
         }
         Ok(Term(entry.term))
     }
 
-    /// Replaces the log from an index on, as the crate's own logs do.
+    /// Replaces the log suffix starting at `from`, as the crate's own log implementations do.
     fn append_entries<R: Read, I: Iterator<Item = (Term, R)>>(
         &mut self,
         from: LogIndex,
@@ -146,22 +156,22 @@ impl Log for Shared {
         for (term, mut data) in entries {
             let mut bytes = Vec::new();
             data.read_to_end(&mut bytes)?;
-            suffix.push(Entry { term: term.0, command: command(&bytes) });
+            suffix.push(Entry { term: term.0, command: decode_command(&bytes) });
         }
-        let mut state = self.get();
+        let mut state = self.lock();
         if (state.log.len() as u64) + 1 < from.0 {
             return Err(Error::BadLogIndex);
         }
         state.log.truncate(from.0 as usize - 1);
         state.log.extend_from_slice(&suffix);
-        state.asked.push(Asked::Suffix(from.0, suffix));
+        state.pending.push(IoRequest::WriteSuffix(from.0, suffix));
         Ok(())
     }
 }
 
-impl StateMachine for Shared {
+impl StateMachine for SimulatedIo {
     fn apply(&mut self, data: &[u8]) -> Vec<u8> {
-        self.note(Asked::Apply(command(data).expect("an entry contains a command")));
+        self.enqueue(IoRequest::Apply(decode_command(data).expect("an entry contains a command")));
         Vec::new()
     }
 
@@ -176,36 +186,36 @@ impl StateMachine for Shared {
     fn restore_snapshot(&mut self, _: Vec<u8>) {}
 }
 
-impl ConsensusHandler for Shared {
+impl ConsensusHandler for SimulatedIo {
     fn send_peer_message(&mut self, id: ServerId, message: PeerMessage) {
-        self.note(Asked::Send(id, message));
+        self.enqueue(IoRequest::Send(id, message));
     }
 
     fn send_client_response(&mut self, id: ClientId, message: ClientResponse) {
-        self.note(Asked::Answer(id, message));
+        self.enqueue(IoRequest::Reply(id, message));
     }
 
     fn set_timeout(&mut self, timeout: ConsensusTimeout) {
-        self.note(Asked::Set(timeout));
+        self.enqueue(IoRequest::SetTimer(timeout));
     }
 
     fn clear_timeout(&mut self, timeout: ConsensusTimeout) {
-        self.note(Asked::Clear(timeout));
+        self.enqueue(IoRequest::ClearTimer(timeout));
     }
 }
 
 /// A raft-consensus node.
 #[derive(Debug)]
 pub struct Server {
-    raft: Consensus<Shared, Shared>,
-    shared: Shared,
+    raft: Consensus<SimulatedIo, SimulatedIo>,
+    io: SimulatedIo,
     heartbeat: Nanos,
     /// The applied commands, in order.
     applied: Vec<Command>,
     changed_from: Option<Index>,
 }
 
-/// A message of raft-consensus. `None` only in memory that is not in use.
+/// A raft-consensus message. `None` is only a placeholder for unused message slots.
 pub type Wire = Option<PeerMessage>;
 
 impl Replica for Server {
@@ -213,33 +223,33 @@ impl Replica for Server {
 
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         _ = match event {
-            Event::Timer(_) => self.raft.apply_timeout(&mut self.shared, ConsensusTimeout::Election),
+            Event::Timer(_) => self.raft.apply_timeout(&mut self.io, ConsensusTimeout::Election),
             Event::Message { from, message: Some(message) } => {
-                self.raft.apply_peer_message(&mut self.shared, theirs(from), message.clone())
+                self.raft.apply_peer_message(&mut self.io, to_server_id(from), message.clone())
             }
             Event::Request { command, .. } => {
                 let data = command.word().to_le_bytes().to_vec();
-                let from =
+                let client =
                     ClientId::from_bytes(&[&data[..], &[0; 8]].concat()).expect("it has sixteen bytes");
-                self.raft.apply_client_message(&mut self.shared, from, ClientRequest::Proposal(data))
+                self.raft.apply_client_message(&mut self.io, client, ClientRequest::Proposal(data))
             }
             Event::DiskFailed => return effects.halt(),
             Event::Message { message: None, .. } | Event::Durable(_) => Ok(()),
         };
-        self.carry_out(effects);
+        self.process_requests(effects);
     }
 
     fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {
-        let heartbeat = ConsensusTimeout::Heartbeat(theirs(NodeId(id)));
-        _ = self.raft.apply_timeout(&mut self.shared, heartbeat);
-        self.carry_out(effects);
+        let heartbeat = ConsensusTimeout::Heartbeat(to_server_id(NodeId(id)));
+        _ = self.raft.apply_timeout(&mut self.io, heartbeat);
+        self.process_requests(effects);
     }
 
     fn describe(message: &Wire) -> MessageInfo {
         let Some(message) = message else { return MessageInfo::default() };
         match message {
-            PeerMessage::RequestVoteRequest(call) => {
-                MessageInfo { kind: Kind::RequestVote, term: call.term.0, ..MessageInfo::default() }
+            PeerMessage::RequestVoteRequest(request) => {
+                MessageInfo { kind: Kind::RequestVote, term: request.term.0, ..MessageInfo::default() }
             }
             PeerMessage::RequestVoteResponse(reply) => MessageInfo {
                 kind: Kind::RequestVoteReply,
@@ -247,12 +257,12 @@ impl Replica for Server {
                 granted: Some(matches!(reply, RequestVoteResponse::Granted(_))),
                 ..MessageInfo::default()
             },
-            PeerMessage::AppendEntriesRequest(call) => MessageInfo {
+            PeerMessage::AppendEntriesRequest(request) => MessageInfo {
                 kind: Kind::AppendEntries,
-                term: call.term.0,
-                commit_index: Some(call.leader_commit.0),
-                prev_log_index: call.prev_log_index.0,
-                entries: call.entries.len() as u32,
+                term: request.term.0,
+                commit_index: Some(request.leader_commit.0),
+                prev_log_index: request.prev_log_index.0,
+                entries: request.entries.len() as u32,
                 ..MessageInfo::default()
             },
             PeerMessage::AppendEntriesResponse(reply) => {
@@ -271,14 +281,14 @@ impl Replica for Server {
 }
 
 impl Observe for Server {
-    /// The crate does not show its commit index, so the last applied index stands for it.
+    /// The crate does not expose its commit index, so the last applied index is reported instead.
     fn look(&self) -> Observation {
         let role = match self.raft.get_state() {
             ConsensusState::Follower => Role::Follower,
             ConsensusState::Candidate => Role::Candidate,
             ConsensusState::Leader => Role::Leader,
         };
-        let state = self.shared.get();
+        let state = self.io.lock();
         let applied = self.applied.len() as Index;
         Observation {
             role,
@@ -291,7 +301,7 @@ impl Observe for Server {
     }
 
     fn entry(&self, index: Index) -> Entry {
-        self.shared.get().log[index as usize - 1]
+        self.io.lock().log[index as usize - 1]
     }
 
     fn seen(&mut self) {
@@ -300,66 +310,68 @@ impl Observe for Server {
 }
 
 impl Server {
-    fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
-        let asked = std::mem::take(&mut self.shared.get().asked);
+    fn process_requests(&mut self, effects: &mut Effects<'_, Self>) {
+        let requests = std::mem::take(&mut self.io.lock().pending);
         let mut unsynced = false;
-        for asked in asked {
-            let writes = matches!(asked, Asked::HardState(_) | Asked::Suffix(..));
-            if unsynced && !writes {
+        for request in requests {
+            let is_write = matches!(request, IoRequest::WriteHardState(_) | IoRequest::WriteSuffix(..));
+            if unsynced && !is_write {
                 effects.sync();
             }
-            unsynced = writes;
-            self.carry_out_one(asked, effects);
+            unsynced = is_write;
+            self.execute_request(request, effects);
         }
         if unsynced {
             effects.sync();
         }
     }
 
-    fn carry_out_one(&mut self, asked: Asked, effects: &mut Effects<'_, Self>) {
-        match asked {
-            Asked::HardState(state) => effects.write(Some(state), None),
-            Asked::Suffix(from, entries) => {
+    fn execute_request(&mut self, request: IoRequest, effects: &mut Effects<'_, Self>) {
+        match request {
+            IoRequest::WriteHardState(state) => effects.write(Some(state), None),
+            IoRequest::WriteSuffix(from, entries) => {
                 self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
                 effects.write(None, Some((from, &entries)));
             }
-            Asked::Send(to, message) => effects.send(ours(to), &Some(message)),
-            Asked::Set(ConsensusTimeout::Election) => effects.set_election_timer(),
-            Asked::Clear(ConsensusTimeout::Election) => effects.cancel_timer(Timer::Election),
-            Asked::Set(ConsensusTimeout::Heartbeat(peer)) => effects.set_timer(ours(peer).0, self.heartbeat),
-            Asked::Clear(ConsensusTimeout::Heartbeat(peer)) => effects.stop_timer(ours(peer).0),
-            Asked::Apply(command) => {
+            IoRequest::Send(to, message) => effects.send(to_sim_id(to), &Some(message)),
+            IoRequest::SetTimer(ConsensusTimeout::Election) => effects.set_election_timer(),
+            IoRequest::ClearTimer(ConsensusTimeout::Election) => effects.cancel_timer(Timer::Election),
+            IoRequest::SetTimer(ConsensusTimeout::Heartbeat(peer)) => {
+                effects.set_timer(to_sim_id(peer).0, self.heartbeat)
+            }
+            IoRequest::ClearTimer(ConsensusTimeout::Heartbeat(peer)) => effects.stop_timer(to_sim_id(peer).0),
+            IoRequest::Apply(command) => {
                 self.applied.push(command);
                 effects.apply(self.applied.len() as Index, Some(command));
             }
-            Asked::Answer(client, ClientResponse::Proposal(answer)) => {
-                let command = command(client.as_bytes()).expect("a client is named after its command");
-                match answer {
+            IoRequest::Reply(client, ClientResponse::Proposal(response)) => {
+                let command = decode_command(client.as_bytes()).expect("a client is named after its command");
+                match response {
                     CommandResponse::Success(_) => {
-                        let place = self.applied.iter().rposition(|applied| *applied == command);
-                        effects.reply(command, place.expect("it was applied") as Index + 1);
+                        let offset = self.applied.iter().rposition(|applied| *applied == command);
+                        effects.reply(command, offset.expect("it was applied") as Index + 1);
                     }
                     CommandResponse::NotLeader(leader) => {
-                        effects.refuse(command, NotLeader { hint: Some(ours(leader)) });
+                        effects.refuse(command, NotLeader { hint: Some(to_sim_id(leader)) });
                     }
                     CommandResponse::UnknownLeader => effects.refuse(command, NotLeader { hint: None }),
                     CommandResponse::Queued => {}
                 }
             }
-            Asked::Answer(..) => {}
+            IoRequest::Reply(..) => {}
         }
     }
 }
 
-/// The crate's name of a node. It counts from 1.
-fn theirs(node: NodeId) -> ServerId {
+/// Converts a node ID to the crate's numbering, which starts at 1.
+fn to_server_id(node: NodeId) -> ServerId {
     ServerId(u64::from(node.0) + 1)
 }
 
-fn ours(id: ServerId) -> NodeId {
+fn to_sim_id(id: ServerId) -> NodeId {
     NodeId(id.0 as u8 - 1)
 }
 
-fn command(data: &[u8]) -> Option<Command> {
+fn decode_command(data: &[u8]) -> Option<Command> {
     Command::from_word(u64::from_le_bytes(data.get(..8)?.try_into().ok()?))
 }

@@ -1,61 +1,63 @@
-//! Adapter for the crate raftbare, the predecessor of noraft. It has a known bug and is here to show that Whitewater
-//! finds it.
+//! Adapter for the crate raftbare, the predecessor of noraft. It has a known bug, and is included
+//! to show that Whitewater finds it.
 //!
-//! A voter of raftbare 0.2.2 compares the indexes of the last entries and not their terms (§5.4.1). So a candidate with
-//! a long but old log wins, and overwrites committed entries. The adapter does not correct this.
+//! A raftbare 0.2.2 voter compares last log indexes but not last log terms (§5.4.1). A candidate
+//! with a long but stale log can therefore win and overwrite committed entries. The adapter does not
+//! work around this.
 //!
-//! As with noraft, the adapter stores the commands, and carries out the actions in the order in which the crate lists
-//! them. A broadcast is sent before the entries of the same step are saved, which a leader may do (thesis §10.2.1). A
-//! message to one peer is sent after the entries are durable. One timer is the election timer and, on a leader, the
-//! heartbeat timer.
+//! As with noraft, the adapter stores the commands and executes the crate's actions in order. A
+//! broadcast is sent before the entries of the same step are persisted, which a leader may do
+//! (thesis §10.2.1). A message to a single peer is sent after the entries are durable. One timer
+//! serves as the election timer and, on a leader, as the heartbeat timer.
 
 use raftbare::{Action, ClusterConfig, LogEntries, LogEntry, LogIndex, LogPosition, Message, Node, Term};
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::plan::SystemConfig;
+use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Timer};
 
-/// The system raftbare. It has no options.
+/// The raftbare system. It has no options.
 #[derive(Clone, Copy, Debug)]
 pub struct Raftbare;
 
 impl System for Raftbare {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        if let Some(bug) = &choice.bug {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        if let Some(bug) = &config.bug {
             return Err(Unsupported(format!("raftbare has no bug `{bug}` to plant")));
         }
-        match choice.options.keys().next() {
+        match config.options.keys().next() {
             Some(option) => Err(Unsupported(format!("raftbare has no option `{option}`"))),
             None => Ok(Self),
         }
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let mut config = ClusterConfig::new();
-        config.voters.extend((0..boot.voters).map(|node| theirs(NodeId(node))));
-        let entry = |entry: &Entry| match entry.command {
+        config.voters.extend((0..start_state.voters).map(|node| to_raft_id(NodeId(node))));
+        let to_log_entry = |to_log_entry: &Entry| match to_log_entry.command {
             Some(_) => LogEntry::Command,
-            None => LogEntry::Term(Term::new(entry.term)),
+            None => LogEntry::Term(Term::new(to_log_entry.term)),
         };
-        let entries = LogEntries::from_iter(LogPosition::ZERO, boot.log.iter().map(entry));
+        let entries = LogEntries::from_iter(LogPosition::ZERO, start_state.log.iter().map(to_log_entry));
         let node = Node::restart(
-            theirs(boot.node),
-            Term::new(boot.hard_state.term),
-            boot.hard_state.vote.map(theirs),
+            to_raft_id(start_state.node),
+            Term::new(start_state.hard_state.term),
+            start_state.hard_state.vote.map(to_raft_id),
             raftbare::Log::new(config, entries),
         );
-        let commands = boot.log.iter().map(|entry| entry.command).collect();
-        let mut server = Server { node, heartbeat: boot.heartbeat, commands, applied: 0, changed_from: None };
-        server.carry_out(&[], 0, effects);
+        let commands = start_state.log.iter().map(|entry| entry.command).collect();
+        let mut server =
+            Server { node, heartbeat: start_state.heartbeat, commands, applied: 0, changed_from: None };
+        server.process_actions(&[], 0, effects);
         server
     }
 }
 
-/// A raftbare node, with the data that the crate leaves to its user.
+/// A raftbare node, plus the state that raftbare leaves to the application.
 #[derive(Debug)]
 pub struct Server {
     node: Node,
@@ -66,7 +68,7 @@ pub struct Server {
     changed_from: Option<Index>,
 }
 
-/// A message of raftbare, with the commands of its entries.
+/// A raftbare message, plus the commands of its entries.
 #[derive(Clone, Debug, Default)]
 pub struct Wire {
     message: Option<Message>,
@@ -80,19 +82,19 @@ impl Replica for Server {
         match event {
             Event::Timer(_) => {
                 self.node.handle_election_timeout();
-                self.carry_out(&[], 0, effects);
+                self.process_actions(&[], 0, effects);
             }
             Event::Message { message: Wire { message: Some(message), commands }, .. } => {
                 self.node.handle_message(message.clone());
-                self.carry_out(commands, first_index(message), effects);
+                self.process_actions(commands, first_index(message), effects);
             }
             Event::Request { command, .. } => {
                 let position = self.node.propose_command();
                 if position.is_invalid() {
                     let hint = self.node.voted_for().filter(|&node| node != self.node.id());
-                    effects.refuse(command, NotLeader { hint: hint.map(ours) });
+                    effects.refuse(command, NotLeader { hint: hint.map(to_sim_id) });
                 } else {
-                    self.carry_out(&[Some(command)], position.index.get(), effects);
+                    self.process_actions(&[Some(command)], position.index.get(), effects);
                 }
             }
             Event::Message { message: Wire { message: None, .. }, .. } | Event::Durable(_) => {}
@@ -102,23 +104,23 @@ impl Replica for Server {
 
     fn describe(message: &Wire) -> MessageInfo {
         let Some(message) = &message.message else { return MessageInfo::default() };
-        let brief = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
+        let base = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
         match message {
-            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..brief },
+            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..base },
             Message::RequestVoteReply { vote_granted, .. } => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..brief }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..base }
             }
             Message::AppendEntriesCall { commit_index, entries, .. } => MessageInfo {
                 kind: Kind::AppendEntries,
                 commit_index: Some(commit_index.get()),
                 prev_log_index: entries.prev_position().index.get(),
                 entries: entries.len() as u32,
-                ..brief
+                ..base
             },
             Message::AppendEntriesReply { last_position, .. } => MessageInfo {
                 kind: Kind::AppendEntriesReply,
                 acknowledged: Some(last_position.index.get()),
-                ..brief
+                ..base
             },
         }
     }
@@ -152,33 +154,38 @@ impl Observe for Server {
 }
 
 impl Server {
-    /// Carries out the actions that raftbare lists after a call. `fresh` holds the commands of the new entries from
-    /// index `first` on.
-    fn carry_out(&mut self, fresh: &[Option<Command>], first: Index, effects: &mut Effects<'_, Self>) {
-        self.follow_log(fresh, first);
+    /// Executes raftbare's pending actions. `new_commands` contains the commands of the new entries, starting
+    /// at index `first_new_index`.
+    fn process_actions(
+        &mut self,
+        new_commands: &[Option<Command>],
+        first_new_index: Index,
+        effects: &mut Effects<'_, Self>,
+    ) {
+        self.update_commands(new_commands, first_new_index);
         let mut hard_state = None;
         while let Some(action) = self.node.actions_mut().next() {
             match action {
                 Action::SetElectionTimeout => self.set_timer(effects),
                 Action::SaveCurrentTerm | Action::SaveVotedFor => {
-                    let vote = self.node.voted_for().map(ours);
+                    let vote = self.node.voted_for().map(to_sim_id);
                     hard_state = Some(HardState { term: self.node.current_term().get(), vote });
                 }
-                Action::AppendLogEntries(entries) => self.save(hard_state.take(), Some(&entries), effects),
+                Action::AppendLogEntries(entries) => self.persist(hard_state.take(), Some(&entries), effects),
                 Action::BroadcastMessage(message) => {
-                    self.save(hard_state.take(), None, effects);
-                    let wire = self.wire(message);
+                    self.persist(hard_state.take(), None, effects);
+                    let wire = self.to_wire(message);
                     let peers = self.node.peers().filter(|&peer| peer != self.node.id());
-                    peers.for_each(|peer| effects.send(ours(peer), &wire));
+                    peers.for_each(|peer| effects.send(to_sim_id(peer), &wire));
                 }
                 Action::SendMessage(to, message) => {
-                    self.save(hard_state.take(), None, effects);
-                    effects.send(ours(to), &self.wire(message));
+                    self.persist(hard_state.take(), None, effects);
+                    effects.send(to_sim_id(to), &self.to_wire(message));
                 }
                 Action::InstallSnapshot(to) => panic!("raftbare has no snapshot to send to {to:?}"),
             }
         }
-        self.save(hard_state, None, effects);
+        self.persist(hard_state, None, effects);
         self.apply(effects);
     }
 
@@ -192,43 +199,47 @@ impl Server {
         }
     }
 
-    /// Updates the commands after a change of raftbare's log. raftbare changes its log in memory before it lists the
-    /// action that saves the change.
-    fn follow_log(&mut self, fresh: &[Option<Command>], first: Index) {
-        let last = self.node.log().last_position().index.get();
-        if (last as usize) < self.commands.len() {
-            self.keep(last);
+    /// Updates the commands to match raftbare's log. raftbare changes its in-memory log before it emits
+    /// the action that persists the change.
+    fn update_commands(&mut self, new_commands: &[Option<Command>], first_new_index: Index) {
+        let last_index = self.node.log().last_position().index.get();
+        if (last_index as usize) < self.commands.len() {
+            self.truncate_commands(last_index);
         }
         let Some(entries) = &self.node.actions().append_log_entries else { return };
         let from = entries.prev_position().index.get() + 1;
-        let carried = |index: Index| fresh.get(index.checked_sub(first)? as usize).copied();
+        let new_command_at =
+            |index: Index| new_commands.get(index.checked_sub(first_new_index)? as usize).copied();
         let mut added = Vec::new();
         for (position, entry) in entries.iter_with_positions() {
-            let held = self.commands.get(position.index.get() as usize - 1).copied();
-            let command = carried(position.index.get()).or(held).flatten();
+            let existing = self.commands.get(position.index.get() as usize - 1).copied();
+            let command = new_command_at(position.index.get()).or(existing).flatten();
             added.push(command.filter(|_| matches!(entry, LogEntry::Command)));
         }
-        self.keep(from - 1);
+        self.truncate_commands(from - 1);
         self.commands.extend(added);
     }
 
-    /// Removes the commands after index `last`, and marks the log as changed from there on.
-    fn keep(&mut self, last: Index) {
-        self.commands.truncate(last as usize);
-        self.changed_from = Some(self.changed_from.map_or(last + 1, |lowest| lowest.min(last + 1)));
+    /// Removes the commands after index `last_index`, and marks the log as changed from there on.
+    fn truncate_commands(&mut self, last_index: Index) {
+        self.commands.truncate(last_index as usize);
+        self.changed_from =
+            Some(self.changed_from.map_or(last_index + 1, |lowest| lowest.min(last_index + 1)));
     }
 
     /// Writes and syncs the hard state and the entries, if there are any to save.
-    fn save(
+    fn persist(
         &self,
         hard_state: Option<HardState>,
         entries: Option<&LogEntries>,
         effects: &mut Effects<'_, Self>,
     ) {
-        let command = |index: LogIndex| self.commands[index.get() as usize - 1];
+        let command_at = |index: LogIndex| self.commands[index.get() as usize - 1];
         let written = entries.map(|entries| {
-            let entry =
-                |(at, _): (LogPosition, LogEntry)| Entry { term: at.term.get(), command: command(at.index) };
+            let entry = |(position, _): (LogPosition, LogEntry)| Entry {
+                term: position.term.get(),
+                command: command_at(position.index),
+            };
             let suffix: Vec<Entry> = entries.iter_with_positions().map(entry).collect();
             (entries.prev_position().index.get() + 1, suffix)
         });
@@ -238,7 +249,7 @@ impl Server {
         }
     }
 
-    fn wire(&self, message: Message) -> Wire {
+    fn to_wire(&self, message: Message) -> Wire {
         let commands = match &message {
             Message::AppendEntriesCall { entries, .. } => {
                 let positions = entries.iter_with_positions();
@@ -256,8 +267,8 @@ impl Server {
             self.applied += 1;
             let Entry { term, command } = self.entry(self.applied);
             effects.apply(self.applied, command);
-            let mine = self.node.role().is_leader() && term == self.node.current_term().get();
-            if let Some(command) = command.filter(|_| mine) {
+            let should_reply = self.node.role().is_leader() && term == self.node.current_term().get();
+            if let Some(command) = command.filter(|_| should_reply) {
                 effects.reply(command, self.applied);
             }
         }
@@ -274,10 +285,10 @@ fn first_index(message: &Message) -> Index {
     }
 }
 
-fn ours(node: raftbare::NodeId) -> NodeId {
+fn to_sim_id(node: raftbare::NodeId) -> NodeId {
     NodeId(node.get() as u8)
 }
 
-fn theirs(node: NodeId) -> raftbare::NodeId {
+fn to_raft_id(node: NodeId) -> raftbare::NodeId {
     raftbare::NodeId::new(node.0.into())
 }

@@ -1,15 +1,15 @@
-//! Adapter for the crate raftlog, the Raft of the object storage Frugalos.
+//! Adapter for the crate raftlog, the Raft library of the Frugalos object store.
 //!
-//! raftlog is a stream that its user polls. It asks for everything else through its trait `Io`, whose operations are
-//! futures. Here they are complete at once, because the world's sync blocks the process. The adapter notes what
-//! raftlog asks for and does it, in this order, after each poll. So whatever raftlog saves is durable before the
-//! messages that it sends afterwards.
+//! raftlog is a stream that the application polls. All I/O goes through its `Io` trait, whose
+//! operations are futures. Here they complete immediately, because the simulator's fsync blocks the
+//! process. The adapter queues raftlog's requests and executes them in order after each poll, so
+//! every write is durable before any later message is sent.
 //!
-//! raftlog counts entries from 0, and its log tail is the number of entries. So entry `i` of raftlog has the index
-//! `i + 1` here, and a tail is the index of the last entry.
+//! raftlog numbers entries from 0, and its log tail is the number of entries. Its entry `i`
+//! therefore has index `i + 1` here, and a tail equals the last index.
 //!
-//! raftlog removes conflicting entries only in memory. On the disk they stay until others replace them. The adapter
-//! keeps this, because the trait has no operation that would remove them.
+//! raftlog removes conflicting entries only in memory; they stay on disk until overwritten. The
+//! adapter preserves this behavior, because the trait has no truncate operation.
 
 use futures::future::{FutureResult, ok};
 use futures::{Async, Future, Poll, Stream};
@@ -24,49 +24,56 @@ use std::rc::Rc;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::plan::SystemConfig;
+use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Timer};
 
-/// The system raftlog. It has no options and takes no snapshots.
+/// The raftlog system. It has no options and takes no snapshots.
 #[derive(Clone, Copy, Debug)]
 pub struct Raftlog;
 
 impl System for Raftlog {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        match choice.options.keys().chain(&choice.bug).next() {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        match config.options.keys().chain(&config.bug).next() {
             Some(name) => Err(Unsupported(format!("raftlog has no option or bug `{name}`"))),
             None => Ok(Self),
         }
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let state = Rc::new(RefCell::new(State {
-            hard_state: boot.hard_state,
-            log: boot.log.iter().map(entry_for_raftlog).collect(),
-            ..State::default()
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let state = Rc::new(RefCell::new(IoState {
+            hard_state: start_state.hard_state,
+            log: start_state.log.iter().map(to_raft_entry).collect(),
+            ..IoState::default()
         }));
-        let members = (0..boot.voters).map(|node| theirs(NodeId(node))).collect();
-        let io = Desk { me: boot.node, state: Rc::clone(&state) };
-        let raft = ReplicatedLog::new(theirs(boot.node), members, io, &MetricBuilder::without_registry())
-            .expect("the names of the metrics are valid");
-        let last_index = boot.log.len() as Index;
-        let mut server =
-            Server { raft, state, heartbeat: boot.heartbeat, applied: 0, last_index, changed_from: None };
-        server.carry_out(effects);
+        let members = (0..start_state.voters).map(|node| to_raft_id(NodeId(node))).collect();
+        let io = SimulatedIo { node_id: start_state.node, state: Rc::clone(&state) };
+        let raft =
+            ReplicatedLog::new(to_raft_id(start_state.node), members, io, &MetricBuilder::without_registry())
+                .expect("the names of the metrics are valid");
+        let last_index = start_state.log.len() as Index;
+        let mut server = Server {
+            raft,
+            state,
+            heartbeat: start_state.heartbeat,
+            applied: 0,
+            last_index,
+            changed_from: None,
+        };
+        server.run_until_idle(effects);
         server
     }
 }
 
-/// A raftlog node, with the side of `Io` that the adapter reads.
+/// A raftlog node and the state that it shares with its `Io` implementation.
 pub struct Server {
-    raft: ReplicatedLog<Desk>,
-    state: Rc<RefCell<State>>,
+    raft: ReplicatedLog<SimulatedIo>,
+    state: Rc<RefCell<IoState>>,
     heartbeat: Nanos,
     applied: Index,
-    /// The last index of raftlog's log after the last poll, to notice that raftlog removed entries.
+    /// raftlog's last index after the previous poll, used to detect truncation.
     last_index: Index,
     changed_from: Option<Index>,
 }
@@ -77,21 +84,21 @@ impl fmt::Debug for Server {
     }
 }
 
-/// What raftlog and the adapter share: the content of the disk, and what is still to be done or read.
+/// State shared by raftlog and the adapter: the disk contents, and pending input and output.
 #[derive(Debug, Default)]
-struct State {
+struct IoState {
     hard_state: HardState,
     log: Vec<LogEntry>,
-    /// What raftlog has asked for since the last poll, in order.
-    asked: Vec<Asked>,
-    received: Option<Message>,
+    /// I/O requests made since the last poll, in order.
+    pending: Vec<IoRequest>,
+    inbox: Option<Message>,
     /// True if the timeout that raftlog waits for has passed.
     timed_out: Rc<Cell<bool>>,
 }
 
-/// An operation that raftlog asked for.
+/// An I/O operation requested by raftlog.
 #[derive(Debug)]
-enum Asked {
+enum IoRequest {
     SaveBallot(HardState),
     SaveLog(Index, Vec<Entry>),
     Send(Message),
@@ -100,9 +107,9 @@ enum Asked {
 
 /// The implementation of raftlog's `Io`.
 #[derive(Debug)]
-struct Desk {
-    me: NodeId,
-    state: Rc<RefCell<State>>,
+struct SimulatedIo {
+    node_id: NodeId,
+    state: Rc<RefCell<IoState>>,
 }
 
 /// The timeout that raftlog waits for.
@@ -118,7 +125,7 @@ impl Future for Timeout {
     }
 }
 
-impl Io for Desk {
+impl Io for SimulatedIo {
     type SaveBallot = FutureResult<(), Error>;
     type LoadBallot = FutureResult<Option<Ballot>, Error>;
     type SaveLog = FutureResult<(), Error>;
@@ -126,24 +133,24 @@ impl Io for Desk {
     type Timeout = Timeout;
 
     fn try_recv_message(&mut self) -> raftlog::Result<Option<Message>> {
-        Ok(self.state.borrow_mut().received.take())
+        Ok(self.state.borrow_mut().inbox.take())
     }
 
     fn send_message(&mut self, message: Message) {
-        self.state.borrow_mut().asked.push(Asked::Send(message));
+        self.state.borrow_mut().pending.push(IoRequest::Send(message));
     }
 
     fn save_ballot(&mut self, ballot: Ballot) -> Self::SaveBallot {
-        let hard_state = HardState { term: ballot.term.as_u64(), vote: Some(ours(&ballot.voted_for)) };
+        let hard_state = HardState { term: ballot.term.as_u64(), vote: Some(to_sim_id(&ballot.voted_for)) };
         let mut state = self.state.borrow_mut();
         state.hard_state = hard_state;
-        state.asked.push(Asked::SaveBallot(hard_state));
+        state.pending.push(IoRequest::SaveBallot(hard_state));
         ok(())
     }
 
     fn load_ballot(&mut self) -> Self::LoadBallot {
         let HardState { term, vote } = self.state.borrow().hard_state;
-        let ballot = Ballot { term: term.into(), voted_for: theirs(vote.unwrap_or(self.me)) };
+        let ballot = Ballot { term: term.into(), voted_for: to_raft_id(vote.unwrap_or(self.node_id)) };
         ok((term > 0).then_some(ballot))
     }
 
@@ -157,7 +164,7 @@ impl Io for Desk {
         assert!(head <= state.log.len() as u64, "raftlog left a gap in the log before index {head}");
         state.log.truncate(head as usize);
         state.log.extend(suffix.entries.iter().cloned());
-        state.asked.push(Asked::SaveLog(head + 1, suffix.entries.iter().map(entry_of_raftlog).collect()));
+        state.pending.push(IoRequest::SaveLog(head + 1, suffix.entries.iter().map(to_sim_entry).collect()));
         ok(())
     }
 
@@ -172,13 +179,13 @@ impl Io for Desk {
 
     fn create_timeout(&mut self, role: TheirRole) -> Timeout {
         let mut state = self.state.borrow_mut();
-        state.asked.push(Asked::SetTimer(role));
+        state.pending.push(IoRequest::SetTimer(role));
         state.timed_out = Rc::default();
         Timeout(Rc::clone(&state.timed_out))
     }
 }
 
-/// A message of raftlog. `None` only stands in memory that no message uses yet.
+/// A raftlog message. `None` is only a placeholder for unused message slots.
 #[derive(Clone, Debug, Default)]
 pub struct Wire(Option<Message>);
 
@@ -186,58 +193,58 @@ impl Replica for Server {
     type Message = Wire;
 
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
-        let leads = self.raft.local_node().role == TheirRole::Leader;
+        let is_leader = self.raft.local_node().role == TheirRole::Leader;
         match event {
-            // A scenario can make the election timer of a leader run out. It has none.
-            Event::Timer(timer) if leads == (timer == Timer::Interval) => {
+            // A leader only has the heartbeat timer, but a scenario can force its election timeout.
+            Event::Timer(timer) if is_leader == (timer == Timer::Interval) => {
                 self.state.borrow().timed_out.set(true)
             }
-            Event::Message { message, .. } => self.state.borrow_mut().received.clone_from(&message.0),
-            Event::Request { command, .. } if leads => {
+            Event::Message { message, .. } => self.state.borrow_mut().inbox.clone_from(&message.0),
+            Event::Request { command, .. } if is_leader => {
                 self.raft.propose_command(command.word().to_le_bytes().to_vec()).expect("this node leads");
             }
             Event::Request { command, .. } => {
-                let followed = ours(&self.raft.local_node().ballot.voted_for);
-                let hint = Some(followed).filter(|&node| node != ours(&self.raft.local_node().id));
+                let voted_for = to_sim_id(&self.raft.local_node().ballot.voted_for);
+                let hint = Some(voted_for).filter(|&node| node != to_sim_id(&self.raft.local_node().id));
                 effects.refuse(command, NotLeader { hint });
             }
             Event::DiskFailed => return effects.halt(),
             Event::Timer(_) | Event::Durable(_) => {}
         }
-        self.carry_out(effects);
+        self.run_until_idle(effects);
     }
 
     fn describe(Wire(message): &Wire) -> MessageInfo {
         let Some(message) = message else { return MessageInfo::default() };
-        let brief = MessageInfo { term: message.header().term.as_u64(), ..MessageInfo::default() };
+        let base = MessageInfo { term: message.header().term.as_u64(), ..MessageInfo::default() };
         match message {
-            Message::RequestVoteCall(_) => MessageInfo { kind: Kind::RequestVote, ..brief },
+            Message::RequestVoteCall(_) => MessageInfo { kind: Kind::RequestVote, ..base },
             Message::RequestVoteReply(reply) => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.voted), ..brief }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.voted), ..base }
             }
             Message::AppendEntriesCall(call) => MessageInfo {
                 kind: Kind::AppendEntries,
                 commit_index: Some(call.committed_log_tail.as_u64()),
                 prev_log_index: call.suffix.head.index.as_u64(),
                 entries: call.suffix.entries.len() as u32,
-                ..brief
+                ..base
             },
-            // The tail in the reply is also a hint where to go on. So it acknowledges nothing for certain.
-            Message::AppendEntriesReply(_) => MessageInfo { kind: Kind::AppendEntriesReply, ..brief },
-            Message::InstallSnapshotCast(_) => MessageInfo { kind: Kind::InstallSnapshot, ..brief },
+            // The reply's log tail doubles as a retry hint, so it is not a reliable acknowledgement.
+            Message::AppendEntriesReply(_) => MessageInfo { kind: Kind::AppendEntriesReply, ..base },
+            Message::InstallSnapshotCast(_) => MessageInfo { kind: Kind::InstallSnapshot, ..base },
         }
     }
 }
 
 impl Server {
-    /// Polls raftlog until it has nothing more to do, and does what it asks for.
-    fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
+    /// Polls raftlog until it is idle, executing its I/O requests after each poll.
+    fn run_until_idle(&mut self, effects: &mut Effects<'_, Self>) {
         loop {
-            let polled = self.raft.poll();
-            let idle = self.state.borrow().asked.is_empty();
-            self.do_asked(effects);
-            self.notice_removed();
-            match polled {
+            let poll_result = self.raft.poll();
+            let idle = self.state.borrow().pending.is_empty();
+            self.execute_requests(effects);
+            self.detect_truncation();
+            match poll_result {
                 Ok(Async::Ready(Some(Happened::Committed { index, entry }))) => {
                     self.apply(index.as_u64() + 1, &entry, effects);
                 }
@@ -248,28 +255,28 @@ impl Server {
         }
     }
 
-    fn do_asked(&mut self, effects: &mut Effects<'_, Self>) {
-        let asked = std::mem::take(&mut self.state.borrow_mut().asked);
-        for asked in asked {
-            match asked {
-                Asked::SaveBallot(hard_state) => {
+    fn execute_requests(&mut self, effects: &mut Effects<'_, Self>) {
+        let requests = std::mem::take(&mut self.state.borrow_mut().pending);
+        for request in requests {
+            match request {
+                IoRequest::SaveBallot(hard_state) => {
                     effects.write(Some(hard_state), None);
                     effects.sync();
                 }
-                Asked::SaveLog(first, entries) => {
+                IoRequest::SaveLog(first, entries) => {
                     effects.write(None, Some((first, &entries)));
                     effects.sync();
-                    self.changed(first);
+                    self.mark_changed(first);
                 }
-                Asked::Send(message) => {
-                    let to = ours(&message.header().destination);
+                IoRequest::Send(message) => {
+                    let to = to_sim_id(&message.header().destination);
                     effects.send(to, &Wire(Some(message)));
                 }
-                Asked::SetTimer(TheirRole::Leader) => {
+                IoRequest::SetTimer(TheirRole::Leader) => {
                     effects.cancel_timer(Timer::Election);
                     effects.set_interval_timer(self.heartbeat);
                 }
-                Asked::SetTimer(TheirRole::Follower | TheirRole::Candidate) => {
+                IoRequest::SetTimer(TheirRole::Follower | TheirRole::Candidate) => {
                     effects.cancel_timer(Timer::Interval);
                     effects.set_election_timer();
                 }
@@ -277,29 +284,29 @@ impl Server {
         }
     }
 
-    fn notice_removed(&mut self) {
-        // Until raftlog has loaded its log, it reports an empty one. It counts that as a snapshot being installed.
+    fn detect_truncation(&mut self) {
+        // Until it has loaded its log, raftlog reports an empty log and a snapshot being installed.
         if self.raft.is_snapshot_installing() {
             return;
         }
         let last_index = self.raft.local_history().tail().index.as_u64();
         if last_index < self.last_index {
-            self.changed(last_index + 1);
+            self.mark_changed(last_index + 1);
         }
         self.last_index = last_index;
     }
 
-    fn changed(&mut self, from: Index) {
+    fn mark_changed(&mut self, from: Index) {
         self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
     }
 
     fn apply(&mut self, index: Index, entry: &LogEntry, effects: &mut Effects<'_, Self>) {
-        let Entry { term, command } = entry_of_raftlog(entry);
+        let Entry { term, command } = to_sim_entry(entry);
         self.applied = index;
         effects.apply(index, command);
         let node = self.raft.local_node();
-        let mine = node.role == TheirRole::Leader && term == node.ballot.term.as_u64();
-        if let Some(command) = command.filter(|_| mine) {
+        let should_reply = node.role == TheirRole::Leader && term == node.ballot.term.as_u64();
+        if let Some(command) = command.filter(|_| should_reply) {
             effects.reply(command, index);
         }
     }
@@ -324,7 +331,7 @@ impl Observe for Server {
     }
 
     fn entry(&self, index: Index) -> Entry {
-        entry_of_raftlog(&self.state.borrow().log[index as usize - 1])
+        to_sim_entry(&self.state.borrow().log[index as usize - 1])
     }
 
     fn seen(&mut self) {
@@ -332,7 +339,7 @@ impl Observe for Server {
     }
 }
 
-fn entry_of_raftlog(entry: &LogEntry) -> Entry {
+fn to_sim_entry(entry: &LogEntry) -> Entry {
     let command = match entry {
         LogEntry::Command { command, .. } => command.as_slice().try_into().ok().map(u64::from_le_bytes),
         LogEntry::Noop { .. } | LogEntry::Config { .. } => None,
@@ -340,7 +347,7 @@ fn entry_of_raftlog(entry: &LogEntry) -> Entry {
     Entry { term: entry.term().as_u64(), command: command.and_then(Command::from_word) }
 }
 
-fn entry_for_raftlog(entry: &Entry) -> LogEntry {
+fn to_raft_entry(entry: &Entry) -> LogEntry {
     let term = entry.term.into();
     match entry.command {
         Some(command) => LogEntry::Command { term, command: command.word().to_le_bytes().to_vec() },
@@ -348,11 +355,11 @@ fn entry_for_raftlog(entry: &Entry) -> LogEntry {
     }
 }
 
-/// The order of the names is the order of the nodes.
-fn theirs(node: NodeId) -> raftlog::node::NodeId {
+/// Converts a node ID to a raftlog name, zero-padded so that names sort in ID order.
+fn to_raft_id(node: NodeId) -> raftlog::node::NodeId {
     raftlog::node::NodeId::new(format!("{:03}", node.0))
 }
 
-fn ours(node: &raftlog::node::NodeId) -> NodeId {
+fn to_sim_id(node: &raftlog::node::NodeId) -> NodeId {
     NodeId(node.as_str().parse().expect("the adapter has made this name of a number"))
 }

@@ -1,18 +1,18 @@
-//! Adapter for the crate sailing-proto, a Raft without input and output.
+//! Adapter for the crate sailing-proto, a sans-I/O Raft.
 //!
-//! Storage is two traits. A write is handed in and reported as durable later, and the node goes on meanwhile. So the
-//! adapter never waits for the disk. It sends whatever comes out of sailing at once: which message needs a durable write
-//! is sailing's decision.
+//! Storage consists of two traits. Writes are submitted and reported durable later, while the node
+//! keeps running, so the adapter never blocks on the disk. It sends sailing's messages immediately:
+//! sailing itself decides which messages must wait for a durable write.
 //!
-//! A candidate of sailing asks for votes before its own vote is durable, and counts its own vote only afterwards. After a
-//! crash it may be back in an earlier term and vote for another node. The documentation of sailing says so, and the
-//! system waives the three properties that forbid it.
+//! A sailing candidate requests votes before its own vote is durable, and counts its own vote only
+//! afterwards. After a crash it may be back in an earlier term and vote for another node. sailing
+//! documents this, so the system waives the three properties that forbid it.
 //!
-//! The hard state of sailing also contains the commit index, which is kept beside term and vote.
+//! sailing's hard state also contains the commit index, which is persisted with the term and vote.
 //!
-//! With `check_quorum` or `pre_vote` the hard state contains a promise as well, which must not be lost. So the adapter
-//! leaves both off, as they are by default. Without them a node that hears the others and is not heard goes on to new
-//! terms, and no longer follows the leader.
+//! With `check_quorum` or `pre_vote`, the hard state also contains a promise that must not be lost,
+//! so the adapter leaves both off, as they are by default. Without them, a node that can receive but
+//! not send keeps incrementing its term and stops following the leader.
 
 use bytes::Bytes;
 use sailing_proto::{Config, Data, Endpoint, EntriesRead, EntryKind, LogDone, LogStore, MaybeOwned, Message};
@@ -29,19 +29,19 @@ use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::plan::SystemConfig;
+use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Timer};
 
-/// The system sailing. It has no options and takes no snapshots.
+/// The sailing system. It has no options and takes no snapshots.
 #[derive(Clone, Copy, Debug)]
 pub struct Sailing;
 
 impl System for Sailing {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        match choice.options.keys().chain(&choice.bug).next() {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        match config.options.keys().chain(&config.bug).next() {
             Some(name) => Err(Unsupported(format!("sailing has no option or bug `{name}`"))),
             None => Ok(Self),
         }
@@ -51,48 +51,61 @@ impl System for Sailing {
         &[Property::PersistBeforeSend, Property::TermsGoUp, Property::OneVoteATerm]
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let HardState { term, vote } = boot.hard_state;
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let HardState { term, vote } = start_state.hard_state;
         let vote = vote.map(|node| u64::from(node.0));
         let commit = effects.kept().try_into().map_or(0, u64::from_le_bytes);
         let hard_state = TheirHardState::initial()
             .with_term(TheirTerm::new(term))
             .with_vote(vote)
             .with_commit(TheirIndex::new(commit));
-        let mut log = Log { entries: boot.log.iter().zip(1..).map(theirs).collect(), ..Log::default() };
-        let mut stable = Stable { hard_state, ..Stable::default() };
+        let mut log = Log {
+            entries: start_state.log.iter().zip(1..).map(to_sailing_entry).collect(),
+            ..Log::default()
+        };
+        let mut stable = HardStateStore { hard_state, ..HardStateStore::default() };
         let config = Config::try_new(
-            boot.node.0.into(),
-            (0..boot.voters).map(u64::from).collect(),
-            Duration::from_nanos(boot.election_timeout.0),
-            Duration::from_nanos(boot.heartbeat),
+            start_state.node.0.into(),
+            (0..start_state.voters).map(u64::from).collect(),
+            Duration::from_nanos(start_state.election_timeout.0),
+            Duration::from_nanos(start_state.heartbeat),
         )
         .expect("heartbeat must be shorter than election_timeout")
         .with_snapshot_threshold(usize::MAX);
         let now = instant(effects.clock());
-        let endpoint = if term == 0 && boot.log.is_empty() {
-            Endpoint::new(config, now, boot.luck, Machine)
+        let endpoint = if term == 0 && start_state.log.is_empty() {
+            Endpoint::new(config, now, start_state.luck, NoopStateMachine)
         } else {
-            // The clock goes on while a node is down, so it numbers the starts.
-            Endpoint::restart(config, now, boot.luck, Machine, effects.clock() + 1, &mut log, &mut stable)
+            // The clock keeps running while a node is down, so it serves as an increasing boot number.
+            Endpoint::restart(
+                config,
+                now,
+                start_state.luck,
+                NoopStateMachine,
+                effects.clock() + 1,
+                &mut log,
+                &mut stable,
+            )
         };
-        let (me, syncing, skipped, applied, changed_from) = (boot.node, VecDeque::new(), 0, 0, None);
-        let mut server = Server { me, endpoint, log, stable, syncing, skipped, applied, changed_from };
-        server.carry_out(effects);
+        let (node_id, pending_syncs, clock_offset, applied, changed_from) =
+            (start_state.node, VecDeque::new(), 0, 0, None);
+        let mut server =
+            Server { node_id, endpoint, log, stable, pending_syncs, clock_offset, applied, changed_from };
+        server.flush(effects);
         server
     }
 }
 
-/// A node of sailing with its storage.
+/// A sailing node and its storage.
 pub struct Server {
-    me: NodeId,
-    endpoint: Endpoint<u64, Machine>,
+    node_id: NodeId,
+    endpoint: Endpoint<u64, NoopStateMachine>,
     log: Log,
-    stable: Stable,
-    /// What the disk is still busy with, a sync each.
-    syncing: VecDeque<Writes>,
-    /// How far the time of this node was set forward, to make election timeouts end early.
-    skipped: Nanos,
+    stable: HardStateStore,
+    /// Writes that are not yet durable, one batch per outstanding fsync.
+    pending_syncs: VecDeque<WriteBatch>,
+    /// How far this node's clock was advanced to force election timeouts.
+    clock_offset: Nanos,
     applied: Index,
     changed_from: Option<Index>,
 }
@@ -100,7 +113,7 @@ pub struct Server {
 impl fmt::Debug for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Server")
-            .field("me", &self.me)
+            .field("me", &self.node_id)
             .field("term", &self.endpoint.term())
             .finish_non_exhaustive()
     }
@@ -108,16 +121,16 @@ impl fmt::Debug for Server {
 
 /// Writes that become durable together.
 #[derive(Debug)]
-struct Writes {
+struct WriteBatch {
     appended: Vec<OpId>,
     hard_states: Vec<(OpId, TheirHardState<u64>)>,
 }
 
-/// The state machine. The world has the real one, so this one only takes the commands.
+/// A state machine that discards its commands, since the simulator owns the real one.
 #[derive(Debug)]
-struct Machine;
+struct NoopStateMachine;
 
-impl StateMachine for Machine {
+impl StateMachine for NoopStateMachine {
     type Command = u64;
     type Response = ();
     type Snapshot = ();
@@ -136,14 +149,15 @@ impl StateMachine for Machine {
     }
 }
 
-/// The log. What is handed in can be read at once.
+/// The in-memory log. Submitted entries are readable immediately.
 #[derive(Debug, Default)]
 struct Log {
     entries: Vec<sailing_proto::Entry>,
-    /// Handed in and not yet written: the first index that changes, and the numbers of the writes.
-    changed: Option<u64>,
-    written: Vec<OpId>,
-    durable: VecDeque<LogDone>,
+    /// The lowest index changed by submitted appends that are not yet written to the disk.
+    dirty_from: Option<u64>,
+    /// The IDs of those appends.
+    unwritten: Vec<OpId>,
+    completions: VecDeque<LogDone>,
 }
 
 impl LogStore for Log {
@@ -158,7 +172,7 @@ impl LogStore for Log {
     }
 
     fn term(&self, index: TheirIndex) -> Result<TheirTerm, Infallible> {
-        let entry = index.get().checked_sub(1).and_then(|at| self.entries.get(at as usize));
+        let entry = index.get().checked_sub(1).and_then(|offset| self.entries.get(offset as usize));
         Ok(entry.map_or(TheirTerm::ZERO, sailing_proto::Entry::term))
     }
 
@@ -169,13 +183,16 @@ impl LogStore for Log {
     }
 
     fn submit_append(&mut self, id: OpId, entries: &[sailing_proto::Entry]) {
-        if let Some(first) = entries.first().map(|entry| entry.index().get()) {
-            assert!(first <= self.entries.len() as u64 + 1, "sailing appends at {first} and leaves a gap");
-            self.entries.truncate(first as usize - 1);
+        if let Some(first_index) = entries.first().map(|entry| entry.index().get()) {
+            assert!(
+                first_index <= self.entries.len() as u64 + 1,
+                "sailing appends at {first_index} and leaves a gap"
+            );
+            self.entries.truncate(first_index as usize - 1);
             self.entries.extend_from_slice(entries);
-            self.changed = Some(self.changed.map_or(first, |lowest| lowest.min(first)));
+            self.dirty_from = Some(self.dirty_from.map_or(first_index, |lowest| lowest.min(first_index)));
         }
-        self.written.push(id);
+        self.unwritten.push(id);
     }
 
     fn compact(&mut self, _: TheirIndex) {
@@ -187,30 +204,30 @@ impl LogStore for Log {
     }
 
     fn poll(&mut self) -> Option<Result<LogDone, Infallible>> {
-        self.durable.pop_front().map(Ok)
+        self.completions.pop_front().map(Ok)
     }
 
     fn has_pending(&self) -> bool {
-        !self.durable.is_empty()
+        !self.completions.is_empty()
     }
 }
 
 /// The store for the hard state.
 #[derive(Debug)]
-struct Stable {
-    /// The hard state on the disk.
+struct HardStateStore {
+    /// The durable hard state.
     hard_state: TheirHardState<u64>,
-    written: Vec<(OpId, TheirHardState<u64>)>,
-    durable: VecDeque<StableDone>,
+    unwritten: Vec<(OpId, TheirHardState<u64>)>,
+    completions: VecDeque<StableDone>,
 }
 
-impl Default for Stable {
+impl Default for HardStateStore {
     fn default() -> Self {
-        Self { hard_state: TheirHardState::initial(), written: Vec::new(), durable: VecDeque::new() }
+        Self { hard_state: TheirHardState::initial(), unwritten: Vec::new(), completions: VecDeque::new() }
     }
 }
 
-impl StableStore for Stable {
+impl StableStore for HardStateStore {
     type NodeId = u64;
     type Error = Infallible;
 
@@ -219,7 +236,7 @@ impl StableStore for Stable {
     }
 
     fn submit_write(&mut self, id: OpId, hard_state: TheirHardState<u64>) {
-        self.written.push((id, hard_state));
+        self.unwritten.push((id, hard_state));
     }
 
     fn submit_snapshot(&mut self, _: OpId, _: SnapshotMeta<u64>, _: Bytes) {
@@ -259,15 +276,15 @@ impl StableStore for Stable {
     fn discard_snapshot_staging(&mut self) {}
 
     fn poll(&mut self) -> Option<Result<StableDone, Infallible>> {
-        self.durable.pop_front().map(Ok)
+        self.completions.pop_front().map(Ok)
     }
 
     fn has_pending(&self) -> bool {
-        !self.durable.is_empty()
+        !self.completions.is_empty()
     }
 }
 
-/// A message of sailing. `None` only stands in memory that no message uses yet.
+/// A sailing message. `None` is only a placeholder for unused message slots.
 #[derive(Clone, Debug, Default)]
 pub struct Wire(Option<Message<u64>>);
 
@@ -280,10 +297,10 @@ impl Replica for Server {
             Event::Timer(Timer::Interval) => {
                 self.endpoint.handle_timeout(now, &mut self.log, &mut self.stable)
             }
-            // A scenario makes the election timer run out. To sailing, time makes a leap.
+            // A scenario forces an election timeout: advance the node's clock to its deadline.
             Event::Timer(Timer::Election) if !self.endpoint.role().is_leader() => {
                 let deadline = self.endpoint.poll_timeout().unwrap_or(now);
-                self.skipped += deadline.duration_since(now).as_nanos() as Nanos;
+                self.clock_offset += deadline.duration_since(now).as_nanos() as Nanos;
                 self.endpoint.handle_timeout(deadline.max(now), &mut self.log, &mut self.stable);
             }
             Event::Message { from, message: Wire(Some(message)) } => {
@@ -306,25 +323,25 @@ impl Replica for Server {
             Event::DiskFailed => return effects.halt(),
             Event::Timer(_) | Event::Message { message: Wire(None), .. } => {}
         }
-        self.carry_out(effects);
+        self.flush(effects);
     }
 
     fn describe(Wire(message): &Wire) -> MessageInfo {
         let Some(message) = message else { return MessageInfo::default() };
-        let brief = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
+        let base = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
         if let Message::RequestVote(_) = message {
-            return MessageInfo { kind: Kind::RequestVote, ..brief };
+            return MessageInfo { kind: Kind::RequestVote, ..base };
         }
         if let Message::VoteResponse(reply) = message {
-            return MessageInfo { kind: Kind::RequestVoteReply, granted: Some(!reply.reject()), ..brief };
+            return MessageInfo { kind: Kind::RequestVoteReply, granted: Some(!reply.reject()), ..base };
         }
-        if let Message::AppendEntries(call) = message {
+        if let Message::AppendEntries(request) = message {
             return MessageInfo {
                 kind: Kind::AppendEntries,
-                commit_index: Some(call.leader_commit().get()),
-                prev_log_index: call.prev_log_index().get(),
-                entries: call.entries().len() as u32,
-                ..brief
+                commit_index: Some(request.leader_commit().get()),
+                prev_log_index: request.prev_log_index().get(),
+                entries: request.entries().len() as u32,
+                ..base
             };
         }
         if let Message::AppendResponse(reply) = message {
@@ -332,26 +349,26 @@ impl Replica for Server {
                 kind: Kind::AppendEntriesReply,
                 granted: Some(!reply.reject()),
                 acknowledged: (!reply.reject()).then(|| reply.match_index().get()),
-                ..brief
+                ..base
             };
         }
-        brief
+        base
     }
 }
 
 impl Server {
     fn now(&self, effects: &Effects<'_, Self>) -> Instant {
-        instant(effects.clock() + self.skipped)
+        instant(effects.clock() + self.clock_offset)
     }
 
-    /// Writes and sends what sailing has handed out.
-    fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
+    /// Writes sailing's submitted state, sends its messages, applies entries and resets the timer.
+    fn flush(&mut self, effects: &mut Effects<'_, Self>) {
         let now = self.now(effects);
         while self.log.has_pending() || self.stable.has_pending() {
             self.endpoint.handle_storage(now, &mut self.log, &mut self.stable);
         }
         self.endpoint.flush_appends(now, &self.log, &self.stable);
-        self.write(effects);
+        self.persist(effects);
         while let Some(outgoing) = self.endpoint.poll_message() {
             let (to, message) = outgoing.into_parts();
             effects.send(NodeId(to as u8), &Wire(Some(message)));
@@ -366,10 +383,10 @@ impl Server {
         }
     }
 
-    /// Hands to the disk what sailing has handed in.
-    fn write(&mut self, effects: &mut Effects<'_, Self>) {
-        let appended = std::mem::take(&mut self.log.written);
-        let hard_states = std::mem::take(&mut self.stable.written);
+    /// Writes the submitted hard states and entries to the disk, and starts an asynchronous fsync.
+    fn persist(&mut self, effects: &mut Effects<'_, Self>) {
+        let appended = std::mem::take(&mut self.log.unwritten);
+        let hard_states = std::mem::take(&mut self.stable.unwritten);
         if appended.is_empty() && hard_states.is_empty() {
             return;
         }
@@ -378,23 +395,24 @@ impl Server {
             effects.keep(&hard_state.commit().get().to_le_bytes());
             effects.write(Some(HardState { term, vote: vote.map(|node| NodeId(node as u8)) }), None);
         }
-        if let Some(first) = self.log.changed.take() {
-            let entries: Vec<Entry> = self.log.entries[first as usize - 1..].iter().map(ours).collect();
-            effects.write(None, Some((first, &entries)));
-            self.changed_from = Some(self.changed_from.map_or(first, |lowest| lowest.min(first)));
+        if let Some(first_index) = self.log.dirty_from.take() {
+            let entries: Vec<Entry> =
+                self.log.entries[first_index as usize - 1..].iter().map(to_sim_entry).collect();
+            effects.write(None, Some((first_index, &entries)));
+            self.changed_from = Some(self.changed_from.map_or(first_index, |lowest| lowest.min(first_index)));
         }
-        self.syncing.push_back(Writes { appended, hard_states });
+        self.pending_syncs.push_back(WriteBatch { appended, hard_states });
         effects.sync_async(0);
     }
 
     /// Reports the writes of the oldest sync to sailing.
     fn report_durable(&mut self) {
-        let Some(Writes { appended, hard_states }) = self.syncing.pop_front() else { return };
+        let Some(WriteBatch { appended, hard_states }) = self.pending_syncs.pop_front() else { return };
         for (id, hard_state) in hard_states {
             self.stable.hard_state = hard_state;
-            self.stable.durable.push_back(StableDone::Wrote(id));
+            self.stable.completions.push_back(StableDone::Wrote(id));
         }
-        self.log.durable.extend(appended.into_iter().map(LogDone::Appended));
+        self.log.completions.extend(appended.into_iter().map(LogDone::Appended));
     }
 
     fn apply(&mut self, effects: &mut Effects<'_, Self>) {
@@ -402,8 +420,8 @@ impl Server {
             self.applied += 1;
             let Entry { term, command } = self.entry(self.applied);
             effects.apply(self.applied, command);
-            let mine = self.endpoint.role().is_leader() && term == self.endpoint.term().get();
-            if let Some(command) = command.filter(|_| mine) {
+            let should_reply = self.endpoint.role().is_leader() && term == self.endpoint.term().get();
+            if let Some(command) = command.filter(|_| should_reply) {
                 effects.reply(command, self.applied);
             }
         }
@@ -428,7 +446,7 @@ impl Observe for Server {
     }
 
     fn entry(&self, index: Index) -> Entry {
-        ours(&self.log.entries[index as usize - 1])
+        to_sim_entry(&self.log.entries[index as usize - 1])
     }
 
     fn seen(&mut self) {
@@ -440,12 +458,12 @@ fn instant(clock: Nanos) -> Instant {
     Instant::from_origin(Duration::from_nanos(clock))
 }
 
-fn ours(entry: &sailing_proto::Entry) -> Entry {
+fn to_sim_entry(entry: &sailing_proto::Entry) -> Entry {
     let word = entry.kind().is_normal().then(|| u64::decode_exact(entry.data_bytes()).ok()).flatten();
     Entry { term: entry.term().get(), command: word.and_then(Command::from_word) }
 }
 
-fn theirs((entry, index): (&Entry, u64)) -> sailing_proto::Entry {
+fn to_sailing_entry((entry, index): (&Entry, u64)) -> sailing_proto::Entry {
     let mut data = Vec::new();
     if let Some(command) = entry.command {
         command.word().encode(&mut data);

@@ -1,91 +1,100 @@
-//! Nodes, commands, entries and messages, as the world has them and as the lines have them.
+//! Converts nodes, commands, entries and messages between simulator types and the line protocol.
 
-use crate::program::errors::blame;
+use crate::program::errors::fail_step;
 use crate::program::link::cluster_size;
 use crate::program::protocol::{self, Members, Sent};
 use std::collections::BTreeMap;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry, NodeId};
-use whitewater_scenario::text::nodes_of;
-use whitewater_sim::words::{Snapshot, StateName};
+use whitewater_scenario::text::nodes_in_mask;
+use whitewater_sim::contract_types::{Snapshot, StateName};
 
-/// The commands of higher client numbers encode configurations.
+/// The highest client number. Commands with higher numbers encode configurations.
 const MAX_CLIENT: u32 = 1 << 23;
 
-pub(super) fn shown(node: NodeId) -> u8 {
+pub(super) fn encode_node(node: NodeId) -> u8 {
     node.0 + 1
 }
 
-pub(super) fn node(number: u8) -> NodeId {
-    let nodes = cluster_size();
-    if !(1..=nodes).contains(&number) {
-        blame(format!("invalid node {number}; node IDs start at 1, and the last in this cluster is {nodes}"));
+pub(super) fn decode_node(id: u8) -> NodeId {
+    let node_count = cluster_size();
+    if !(1..=node_count).contains(&id) {
+        fail_step(format!(
+            "invalid node {id}; node IDs start at 1, and the last in this cluster is {node_count}"
+        ));
     }
-    NodeId(number - 1)
+    NodeId(id - 1)
 }
 
-/// As traces show it: client 1 and its fifth request are `c1#5`.
-pub(super) fn command_shown(command: Command) -> String {
+/// Formats a command as in traces: client 1's fifth request is `c1#5`.
+pub(super) fn encode_command(command: Command) -> String {
     format!("c{}#{}", command.client() + 1, command.serial())
 }
 
-pub(super) fn command(text: &str) -> Command {
+pub(super) fn decode_command(text: &str) -> Command {
     let parts = text.strip_prefix('c').and_then(|text| text.split_once('#'));
     let numbers =
         parts.and_then(|(client, serial)| Some((client.parse::<u32>().ok()?, serial.parse().ok()?)));
-    let known = numbers.filter(|(client, serial)| *client <= MAX_CLIENT && (1..1 << 40).contains(serial));
-    let (client, serial) = known.unwrap_or_else(|| {
-        blame(format!("invalid command `{text}`; use the string from the `request` event unchanged"))
+    let in_range = numbers.filter(|(client, serial)| *client <= MAX_CLIENT && (1..1 << 40).contains(serial));
+    let (client, serial) = in_range.unwrap_or_else(|| {
+        fail_step(format!("invalid command `{text}`; use the string from the `request` event unchanged"))
     });
     // Protocol 1 also allows `c0` for the first client.
     Command::new(client.saturating_sub(1), serial)
 }
 
-pub(super) fn members_shown(members: Membership) -> Members {
-    let list = |set: u64| nodes_of(set).map(shown).collect();
+pub(super) fn encode_members(members: Membership) -> Members {
+    let to_ids = |mask: u64| nodes_in_mask(mask).map(encode_node).collect();
     Members {
-        voters: list(members.voters),
-        outgoing: list(members.outgoing),
-        learners: list(members.learners),
+        voters: to_ids(members.voters),
+        outgoing: to_ids(members.outgoing),
+        learners: to_ids(members.learners),
     }
 }
 
-pub(super) fn membership(members: &Members) -> Membership {
-    let set = |list: &[u8]| list.iter().fold(0, |set, number| set | node(*number).bit());
+pub(super) fn decode_members(members: &Members) -> Membership {
+    let to_bitmask = |ids: &[u8]| ids.iter().fold(0, |to_bitmask, id| to_bitmask | decode_node(*id).bit());
     Membership {
-        voters: set(&members.voters),
-        outgoing: set(&members.outgoing),
-        learners: set(&members.learners),
+        voters: to_bitmask(&members.voters),
+        outgoing: to_bitmask(&members.outgoing),
+        learners: to_bitmask(&members.learners),
     }
 }
 
-pub(super) fn entry_shown(entry: &Entry) -> protocol::Entry<'static> {
-    let members = entry.command.and_then(Membership::of);
+pub(super) fn encode_entry(entry: &Entry) -> protocol::Entry<'static> {
+    let members = entry.command.and_then(Membership::from_command);
     let command = entry.command.filter(|_| members.is_none());
     protocol::Entry {
         term: entry.term,
-        command: command.map(|command| command_shown(command).into()),
-        members: members.map(members_shown),
+        command: command.map(|command| encode_command(command).into()),
+        members: members.map(encode_members),
     }
 }
 
-pub(super) fn entry(entry: &protocol::Entry<'_>) -> Entry {
-    let change = entry.members.as_ref().and_then(|members| membership(members).to_command());
-    Entry { term: entry.term, command: change.or_else(|| entry.command.as_deref().map(command)) }
+pub(super) fn decode_entry(decode_entry: &protocol::Entry<'_>) -> Entry {
+    let config_command =
+        decode_entry.members.as_ref().and_then(|members| decode_members(members).to_command());
+    Entry {
+        term: decode_entry.term,
+        command: config_command.or_else(|| decode_entry.command.as_deref().map(decode_command)),
+    }
 }
 
-/// A snapshot whose state the program has named.
-pub(super) fn named(snapshot: &protocol::Snapshot<'_>, states: &BTreeMap<String, StateName>) -> Snapshot {
+/// Converts a snapshot, looking up the state that the program captured under its name.
+pub(super) fn decode_snapshot(
+    snapshot: &protocol::Snapshot<'_>,
+    states: &BTreeMap<String, StateName>,
+) -> Snapshot {
     let name = snapshot.state.as_ref();
-    let state = states
-        .get(name)
-        .unwrap_or_else(|| blame(format!("unknown snapshot state `{name}`; create it with `capture` first")));
+    let state = states.get(name).unwrap_or_else(|| {
+        fail_step(format!("unknown snapshot state `{name}`; create it with `capture` first"))
+    });
     Snapshot { last_index: snapshot.last_index, last_term: snapshot.last_term, state: *state }
 }
 
-/// What the checks learn of a message.
-pub(super) fn info(sent: &Sent<'_>) -> MessageInfo {
+/// Summarizes a sent message for the checkers.
+pub(super) fn message_info(sent: &Sent<'_>) -> MessageInfo {
     let kind = match sent.kind.as_ref() {
         "request_vote" => Kind::RequestVote,
         "request_vote_reply" => Kind::RequestVoteReply,
@@ -94,7 +103,7 @@ pub(super) fn info(sent: &Sent<'_>) -> MessageInfo {
         "install_snapshot" => Kind::InstallSnapshot,
         name => MessageName::new(name).map_or_else(
             || {
-                blame(format!(
+                fail_step(format!(
                     "invalid message kind `{name}`; expected request_vote, request_vote_reply, \
                      append_entries, append_entries_reply, install_snapshot or a custom name ({})",
                     MessageName::FORM
@@ -104,7 +113,10 @@ pub(super) fn info(sent: &Sent<'_>) -> MessageInfo {
         ),
     };
     if sent.term.is_none() && !matches!(kind, Kind::Named(_)) {
-        blame(format!("`send` of kind `{}` has no `term`; set it to the sender's current term", sent.kind));
+        fail_step(format!(
+            "`send` of kind `{}` has no `term`; set it to the sender's current term",
+            sent.kind
+        ));
     }
     MessageInfo {
         kind,

@@ -1,39 +1,39 @@
-//! Says what is wrong with an answer: the place in it, what was expected, and what may have been meant.
+//! Error messages for invalid responses: the location, what was expected, and a suggested fix.
 
 use crate::program::protocol::{Answer, is_object};
 use serde::Deserialize;
 use std::panic::resume_unwind;
 use whitewater_scenario::predicate::nearest;
-use whitewater_scenario::scenario::steers;
-use whitewater_sim::culprit::Blame;
+use whitewater_scenario::scenario::is_terminal_control;
+use whitewater_sim::panic::Blame;
 
-/// The longest part of a line that is quoted.
-pub(super) const QUOTED: usize = 200;
+/// Maximum number of characters quoted from a line.
+pub(super) const MAX_QUOTE_CHARS: usize = 200;
 
-/// Ends the step of a node because of what the program did. The world turns that into a finding, as the panic of a system in
-/// Rust, but without a place in this crate.
-pub(super) fn blame(why: String) -> ! {
-    resume_unwind(Box::new(Blame(why)))
+/// Aborts the node's step because of an error in the program. The simulator reports it as a failure,
+/// like a panic in a Rust system, but without a source location in this crate.
+pub(super) fn fail_step(message: String) -> ! {
+    resume_unwind(Box::new(Blame(message)))
 }
 
-/// The start of the `panic` with which a client reports that it has interrupted a hung step.
-const HANG: &str = "TimeoutError: step took over";
+/// The prefix of the `panic` field when a client library has interrupted a hung step.
+const HANG_PREFIX: &str = "TimeoutError: step took over";
 
 /// The failure message, if this response reports a hung step.
 pub(super) fn reported_hang(response: &str) -> Option<String> {
-    if !response.contains(HANG) {
+    if !response.contains(HANG_PREFIX) {
         return None;
     }
     let panic = serde_json::from_str::<Answer<'_>>(response).ok()?.panic?;
-    let rest = panic.strip_prefix(HANG)?;
+    let rest = panic.strip_prefix(HANG_PREFIX)?;
     let (time, traceback) = rest.split_at(rest.find('\n').unwrap_or(rest.len()));
     let advice = "check for an endless loop, or raise --step-timeout";
     Some(format!("step hangs: it took over{}\n        {advice}{traceback}", time.split(';').next()?))
 }
 
-/// The start of a program's text, with spaces in place of line breaks and other control characters.
+/// Truncates text from the program, and replaces line breaks and other control characters with spaces.
 pub(super) fn single_line(text: &str) -> String {
-    text.chars().take(QUOTED).map(|c| if steers(c) { ' ' } else { c }).collect()
+    text.chars().take(MAX_QUOTE_CHARS).map(|c| if is_terminal_control(c) { ' ' } else { c }).collect()
 }
 
 /// The message for an option that the program started by `command` does not declare.
@@ -48,41 +48,42 @@ pub(super) fn unknown_option(command: &str, option: &str, declared: &[String]) -
     )
 }
 
-/// Reads an answer.
+/// Parses a response.
 ///
 /// # Errors
 ///
-/// If the line is not an answer. The text says why, and what to do.
-pub(super) fn understood<'a, T: Deserialize<'a>>(line: &'a str) -> Result<T, String> {
-    serde_json::from_str(line).map_err(|_| wrong::<T>(line))
+/// If the line is not a valid response. The message gives the cause and the remedy.
+pub(super) fn parse_response<'a, T: Deserialize<'a>>(line: &'a str) -> Result<T, String> {
+    serde_json::from_str(line).map_err(|_| describe_parse_error::<T>(line))
 }
 
 #[cold]
-fn wrong<'a, T: Deserialize<'a>>(line: &'a str) -> String {
-    let quoted: String = line.trim().chars().take(QUOTED).collect();
+fn describe_parse_error<'a, T: Deserialize<'a>>(line: &'a str) -> String {
+    let quoted: String = line.trim().chars().take(MAX_QUOTE_CHARS).collect();
     if !is_object(line) {
         return format!(
             "expected a JSON object on the program's stdout, got `{quoted}`; print logs to stderr"
         );
     }
-    let mut reader = serde_json::Deserializer::from_str(line);
-    let Err(error) = serde_path_to_error::deserialize::<_, T>(&mut reader) else {
+    let mut deserializer = serde_json::Deserializer::from_str(line);
+    let Err(error) = serde_path_to_error::deserialize::<_, T>(&mut deserializer) else {
         return format!("trailing data after the response: `{quoted}`; print one JSON object per line");
     };
-    let (path, mut why) = (error.path().to_string(), error.into_inner().to_string());
-    if let Some((reason, _)) = why.split_once(" at line ") {
-        why = reason.to_owned();
+    let (path, mut message) = (error.path().to_string(), error.into_inner().to_string());
+    if let Some((reason, _)) = message.split_once(" at line ") {
+        message = reason.to_owned();
     }
-    let place = if path == "." { String::new() } else { format!(" at `{path}`") };
-    if let Some((unknown, near)) = meant(&why) {
-        why = format!("`{unknown}` is unknown; did you mean `{near}`?");
+    let location = if path == "." { String::new() } else { format!(" at `{path}`") };
+    if let Some((unknown, suggestion)) = suggest_name(&message) {
+        message = format!("`{unknown}` is unknown; did you mean `{suggestion}`?");
     }
-    format!("invalid response{place}: {why}\n        {quoted}")
+    format!("invalid response{location}: {message}\n        {quoted}")
 }
 
-/// An unknown word, and the one that may have been meant. The reader names the unknown one first, and then those that it knows.
-fn meant(why: &str) -> Option<(&str, &str)> {
-    let mut words = why.starts_with("unknown").then(|| why.split('`').skip(1).step_by(2))?;
-    let unknown = words.next()?;
-    nearest(unknown, words).map(|near| (unknown, near))
+/// Extracts the unknown name from a serde error, and the closest valid name. serde quotes the unknown
+/// name first, followed by the expected ones.
+fn suggest_name(message: &str) -> Option<(&str, &str)> {
+    let mut names = message.starts_with("unknown").then(|| message.split('`').skip(1).step_by(2))?;
+    let unknown = names.next()?;
+    nearest(unknown, names).map(|suggestion| (unknown, suggestion))
 }

@@ -1,6 +1,6 @@
 //! Tests an external program, written in any language, over a protocol of JSON lines.
 //!
-//! [`PAGE`] specifies the protocol, which mirrors [`Event`] and [`Effects`]. A node's log is reconstructed
+//! [`PROTOCOL_DOCS`] specifies the protocol, which mirrors [`Event`] and [`Effects`]. A node's log is reconstructed
 //! from its writes unless the program reports it explicitly.
 //!
 //! [`Event`]: whitewater_sim::replica::Event
@@ -15,11 +15,11 @@ mod offset;
 mod protocol;
 mod server;
 
-use crate::Listed;
-use crate::program::convert::{entry_shown, shown};
+use crate::SystemEntry;
+use crate::program::convert::{encode_entry, encode_node};
 use crate::program::errors::unknown_option;
 use crate::program::interleave::Slots;
-use crate::program::link::{LAUNCH, Launch, Link, begin};
+use crate::program::link::{Link, REGISTERED_PROGRAM, RegisteredProgram, begin_run};
 use crate::program::protocol::{Hello, Line, OwnTimer, Start};
 use crate::program::server::Server;
 use std::collections::BTreeMap;
@@ -27,43 +27,55 @@ use std::sync::OnceLock;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::property::Property;
 use whitewater_check::types::Index;
-use whitewater_scenario::plan::{MEMBERS, PROGRAM, SystemConfig};
+use whitewater_scenario::plan::{EXTERNAL_SYSTEM, MEMBERS_OPTION, SystemConfig};
+use whitewater_sim::contract_types::Snapshot;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::interleave::Interleaver;
 use whitewater_sim::replica::{Ability, ElectionTimer, StartState, System, Unsupported};
 use whitewater_sim::run::Simulation;
-use whitewater_sim::words::Snapshot;
 
-pub use crate::program::link::{Peer, Starter, declared_options, is_named, pause_at_next_event};
+pub use crate::program::link::{Peer, Starter, declared_options, is_registered, pause_at_next_event};
 pub use crate::program::protocol::schema;
 
+#[doc(hidden)]
+pub use crate::compat::program::*;
+
 /// The name of the system in scenarios.
-pub const NAME: &str = PROGRAM;
+pub const NAME: &str = EXTERNAL_SYSTEM;
 
 /// The line protocol reference, in Markdown.
-pub const PAGE: &str = whitewater_clients::internal::PROTOCOL;
+pub const PROTOCOL_DOCS: &str = whitewater_clients::internal::PROTOCOL;
 
 /// The Python starter files, as `(name, contents)`.
 pub const PYTHON: &[(&str, &str)] = whitewater_clients::internal::PYTHON;
 
-/// Starts a program, performs the `hello` handshake and returns it as a system. `typed` is its command line.
+/// Starts a program, performs the `hello` handshake and returns it as a system. `command_line` is its command line.
 ///
 /// Only one program can be registered per process.
 ///
 /// # Errors
 ///
 /// If the program cannot be started or its `hello` response is invalid.
-pub fn listed(typed: &str, start: Starter) -> Result<Listed, String> {
-    let (_, hello) = Link::greeted(&start)?;
-    let (waived, quorum_sizes) = (declarations::waived(&hello)?, declarations::quorum_sizes(&hello)?);
+pub fn register(command_line: &str, start: Starter) -> Result<SystemEntry, String> {
+    let (_, hello) = Link::connect(&start)?;
+    let (waived, quorum_sizes) =
+        (declarations::waived_properties(&hello)?, declarations::quorum_sizes(&hello)?);
     let version: &str = format!("{} {}", hello.name, hello.version).trim_end().to_owned().leak();
-    let launch =
-        LAUNCH.get_or_init(|| Launch { typed: typed.to_owned(), start, hello, waived, quorum_sizes });
-    if launch.typed != typed {
-        return Err(format!("already testing `{}`; only one program can be tested at a time", launch.typed));
+    let program = REGISTERED_PROGRAM.get_or_init(|| RegisteredProgram {
+        command_line: command_line.to_owned(),
+        start,
+        hello,
+        waived,
+        quorum_sizes,
+    });
+    if program.command_line != command_line {
+        return Err(format!(
+            "already testing `{}`; only one program can be tested at a time",
+            program.command_line
+        ));
     }
     let runner = || -> Box<dyn whitewater_sim::run::Runner> { Box::new(Simulation::<Program>::new()) };
-    Ok(Listed {
+    Ok(SystemEntry {
         name: NAME,
         about: "The external program given by `--program`.",
         version,
@@ -72,7 +84,7 @@ pub fn listed(typed: &str, start: Starter) -> Result<Listed, String> {
     })
 }
 
-/// The program, with the options of a scenario.
+/// The external program as a system, configured with a scenario's options.
 #[derive(Clone, Debug)]
 struct Program {
     options: BTreeMap<String, u64>,
@@ -83,82 +95,84 @@ struct Program {
 impl System for Program {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        let Launch { hello, typed, .. } =
-            LAUNCH.get().ok_or_else(|| Unsupported("no program to test; pass --program".to_owned()))?;
-        if let Some(bug) = &choice.bug {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        let RegisteredProgram { hello, command_line, .. } = REGISTERED_PROGRAM
+            .get()
+            .ok_or_else(|| Unsupported("no program to test; pass --program".to_owned()))?;
+        if let Some(bug) = &config.bug {
             return Err(Unsupported(format!("{} has no bug `{bug}` to plant", hello.name)));
         }
-        if let Some(unknown) = choice.options.keys().find(|name| !hello.options.contains(name)) {
-            return Err(Unsupported(unknown_option(typed, unknown, &hello.options)));
+        if let Some(unknown) = config.options.keys().find(|name| !hello.options.contains(name)) {
+            return Err(Unsupported(unknown_option(command_line, unknown, &hello.options)));
         }
-        begin();
-        let changes = choice.options.get(MEMBERS).is_some_and(|members| *members > 0);
+        begin_run();
+        let dynamic_membership = config.options.get(MEMBERS_OPTION).is_some_and(|members| *members > 0);
         let abilities = [
             (hello.transfer, Ability::Transfer),
             (hello.leases, Ability::Leases),
-            (changes, Ability::Members),
+            (dynamic_membership, Ability::Members),
         ];
-        let abilities = abilities.into_iter().filter(|(has, _)| *has).map(|(_, ability)| ability).collect();
-        Ok(Self { options: choice.options.clone(), abilities, hello })
+        let abilities =
+            abilities.into_iter().filter(|(enabled, _)| *enabled).map(|(_, ability)| ability).collect();
+        Ok(Self { options: config.options.clone(), abilities, hello })
     }
 
     fn waives() -> &'static [Property] {
-        LAUNCH.get().map_or(&[], |launch| &launch.waived)
+        REGISTERED_PROGRAM.get().map_or(&[], |program| &program.waived)
     }
 
     fn waiver_reason(property: Property) -> Option<&'static str> {
-        LAUNCH.get()?.hello.waives.get(property.name()).map(String::as_str)
+        REGISTERED_PROGRAM.get()?.hello.waives.get(property.name()).map(String::as_str)
     }
 
     fn title(&self) -> Option<String> {
-        LAUNCH.get().map(|launch| launch.typed.clone())
+        REGISTERED_PROGRAM.get().map(|program| program.command_line.clone())
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let members = self.options.get(MEMBERS).map(|count| {
-            let founders = *count as u32;
-            if u32::from(boot.node.0) < founders {
-                Membership::of_first(founders)
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let members = self.options.get(MEMBERS_OPTION).map(|count| {
+            let initial_voters = *count as u32;
+            if u32::from(start_state.node.0) < initial_voters {
+                Membership::of_first(initial_voters)
             } else {
                 Membership::default()
             }
         });
-        let mut server = Server::new(&boot, members, self.hello);
+        let mut server = Server::new(&start_state, members, self.hello);
         let offset = Index::from(self.hello.index_offset);
         // The name was attached when the state was captured.
-        let state = String::from_utf8_lossy(effects.attached(boot.snapshot.state)).into_owned();
+        let state_name = String::from_utf8_lossy(effects.attached(start_state.snapshot.state)).into_owned();
         let kept = String::from_utf8_lossy(effects.kept()).into_owned();
-        let Snapshot { last_index, last_term, .. } = boot.snapshot;
-        let text =
+        let Snapshot { last_index, last_term, .. } = start_state.snapshot;
+        let to_strings =
             |(name, value): (&str, &[u8])| (name.to_owned(), String::from_utf8_lossy(value).into_owned());
         let snapshot = protocol::Snapshot {
             last_index: last_index.saturating_add(offset),
             last_term,
-            state: state.as_str().into(),
+            state: state_name.as_str().into(),
         };
         let line = Line::Start(Start {
-            node: shown(boot.node),
+            node: encode_node(start_state.node),
             now: effects.clock(),
-            voters: boot.voters,
-            heartbeat: boot.heartbeat,
-            election_timeout: boot.election_timeout.into(),
-            luck: boot.luck >> LUCK_BITS,
+            voters: start_state.voters,
+            heartbeat: start_state.heartbeat,
+            election_timeout: start_state.election_timeout.into(),
+            luck: start_state.luck >> SEED_SHIFT,
             options: &self.options,
-            term: boot.hard_state.term,
-            vote: boot.hard_state.vote.map(shown),
+            term: start_state.hard_state.term,
+            vote: start_state.hard_state.vote.map(encode_node),
             snapshot: (last_index > 0).then_some(snapshot),
-            log: boot.log.iter().map(entry_shown).collect(),
+            log: start_state.log.iter().map(encode_entry).collect(),
             kept: Some(kept.as_str()).filter(|kept| !kept.is_empty()),
-            values: effects.stored_values().map(text).collect(),
+            values: effects.stored_values().map(to_strings).collect(),
             retained: effects
                 .retained_entries()
                 .iter()
-                .map(|(index, it)| (*index, entry_shown(it)))
+                .map(|(index, entry)| (*index, encode_entry(entry)))
                 .collect(),
             index_offset: (offset > 0).then_some(offset),
         });
-        server.tell(&line, effects);
+        server.handle_line(&line, effects);
         server
     }
 
@@ -167,7 +181,7 @@ impl System for Program {
     }
 
     fn quorum_sizes(&self) -> QuorumSizes {
-        LAUNCH.get().map(|launch| launch.quorum_sizes).unwrap_or_default()
+        REGISTERED_PROGRAM.get().map(|program| program.quorum_sizes).unwrap_or_default()
     }
 
     fn election_timer(&self) -> ElectionTimer {
@@ -180,10 +194,10 @@ impl System for Program {
 
     fn interleaver() -> Option<&'static dyn Interleaver> {
         static SLOTS: OnceLock<Slots> = OnceLock::new();
-        let slots = Some(LAUNCH.get()?.hello.slots).filter(|slots| *slots > 1)?;
+        let slots = Some(REGISTERED_PROGRAM.get()?.hello.slots).filter(|slots| *slots > 1)?;
         Some(SLOTS.get_or_init(|| Slots(slots)))
     }
 }
 
-/// Numbers with more than 53 bits do not survive in languages whose only numbers are floating.
-const LUCK_BITS: u32 = 11;
+/// Seeds are shifted down to 53 bits, so that they survive in languages that only have floats.
+const SEED_SHIFT: u32 = 11;

@@ -373,7 +373,7 @@ pub fn schema() -> String {
     format!("{:#}\n", schema.to_value())
 }
 
-/// Returns true if a line is a JSON object, so that it is meant as an answer.
+/// Returns true if a line is a JSON object, and so is intended as a response.
 pub(super) fn is_object(line: &str) -> bool {
     line.trim_start().starts_with('{') && serde_json::from_str::<IgnoredAny>(line).is_ok()
 }
@@ -381,17 +381,17 @@ pub(super) fn is_object(line: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::program::PAGE;
-    use crate::program::errors::understood;
+    use crate::program::PROTOCOL_DOCS;
+    use crate::program::errors::parse_response;
 
-    /// The lines of the session on the page, those that begin with this mark.
-    fn session(mark: &str) -> Vec<&'static str> {
-        PAGE.lines().filter_map(|line| line.strip_prefix(mark)).collect()
+    /// The lines of the example session in the protocol reference that start with `prefix`.
+    fn example_session(prefix: &str) -> Vec<&'static str> {
+        PROTOCOL_DOCS.lines().filter_map(|line| line.strip_prefix(prefix)).collect()
     }
 
     #[test]
-    fn the_page_shows_events_as_they_are_sent() {
-        let message = session("    > ")[5]
+    fn documented_events_match_serialization() {
+        let message = example_session("    > ")[5]
             .split_once("\"message\":{\"node\"")
             .and_then(|(_, rest)| rest.split_once("\"message\":"));
         let message: &RawValue =
@@ -423,19 +423,21 @@ mod tests {
             Line::Message { node: 1, now: 219_000_000, from: 2, message },
         ];
         let lines = lines.map(|line| serde_json::to_string(&line).unwrap());
-        assert_eq!(session("    > "), lines);
+        assert_eq!(example_session("    > "), lines);
     }
 
     #[test]
-    fn the_page_shows_answers_that_are_understood() {
-        let answers = session("    < ");
-        assert_eq!(understood::<Hello>(answers[0]).unwrap().name, "my-raft");
-        let effects = |line: &&str| understood::<Answer<'_>>(line).unwrap().effects.len();
-        assert_eq!(understood::<Hello>(answers[2]).unwrap().version, "0.1");
-        assert_eq!(answers[3..].iter().map(effects).collect::<Vec<_>>(), [1, 4, 3]);
-        let examples = PAGE.split('`').filter(|code| code.starts_with("{\"") && !code.contains("..."));
+    fn documented_responses_parse() {
+        let responses = example_session("    < ");
+        assert_eq!(parse_response::<Hello>(responses[0]).unwrap().name, "my-raft");
+        let effect_count = |line: &&str| parse_response::<Answer<'_>>(line).unwrap().effects.len();
+        assert_eq!(parse_response::<Hello>(responses[2]).unwrap().version, "0.1");
+        assert_eq!(responses[3..].iter().map(effect_count).collect::<Vec<_>>(), [1, 4, 3]);
+        let examples =
+            PROTOCOL_DOCS.split('`').filter(|code| code.starts_with("{\"") && !code.contains("..."));
         let effects = examples.filter(|code| !code.starts_with("{\"panic") && !code.starts_with("{\"voters"));
-        let wrong: Vec<String> = effects.filter_map(|code| understood::<Effect<'_>>(code).err()).collect();
-        assert!(wrong.is_empty(), "{wrong:#?}");
+        let errors: Vec<String> =
+            effects.filter_map(|code| parse_response::<Effect<'_>>(code).err()).collect();
+        assert!(errors.is_empty(), "{errors:#?}");
     }
 }

@@ -1,21 +1,21 @@
-//! The drivers of Whitewater's own node: a correct one, and one for each mistake that drivers of real implementations
-//! have made.
+//! The drivers of the built-in Raft: a correct one, and one for each driver bug seen in real
+//! implementations.
 //!
-//! The driver is the code between the node and the world. The mistakes themselves are in `effects`, where the effects
-//! pass. This file lists them, and holds the data that a driver needs to make its mistake.
+//! A driver is the code between the node and the simulator. The bugs themselves are implemented in
+//! `effects`. This module lists them and defines the state that they need.
 
 use std::collections::BTreeMap;
 use whitewater_check::types::{Command, Entry, Index, Nanos, Term};
 use whitewater_raft::types::NodeId;
-use whitewater_sim::words::StateName;
+use whitewater_sim::contract_types::StateName;
 
-/// A driver: how effects and events pass between the node and the world.
+/// Selects how effects and events pass between the node and the simulator.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Driver {
-    /// Passes everything on unchanged.
+    /// The correct driver: passes everything on unchanged.
     #[default]
     Honest,
-    /// Writes a record that holds only a term and a vote at the end of the step, after its messages.
+    /// Delays writes of only the term and vote until the end of the step, after its messages.
     VotesBeforeSync,
     /// Syncs at the end of the step, after its messages.
     EntriesBeforeSync,
@@ -26,9 +26,9 @@ pub enum Driver {
     CompactsBeforeSnapshot,
     /// Does not restore the snapshot that a restarted node finds on its disk.
     RestoresNothingAtStart,
-    /// Sends a snapshot with the present state instead of the state at its last index.
+    /// Sends a snapshot with the current state instead of the state at its last index.
     SendsNewerState,
-    /// Treats a record that a crash has torn as a whole one.
+    /// Accepts a record that was torn by a crash as complete.
     AcceptsTornRecords,
     /// Applies the whole log at a restart.
     AppliesLogAtStart,
@@ -36,11 +36,11 @@ pub enum Driver {
     SkipsReplay,
     /// Writes the term without the vote.
     NeverStoresVote,
-    /// Leaves old entries on the disk if a write replaces the end of the log by fewer entries.
+    /// Leaves old entries on the disk when a write replaces the log suffix with a shorter one.
     ResurrectsTruncated,
-    /// Treats everything that was written so far as durable when a sync is done.
+    /// When an fsync completes, treats all writes so far as durable, even those issued after it.
     SyncCoversLaterWrites,
-    /// Treats a failed write as done.
+    /// Treats a failed write as successful.
     IgnoresWriteErrors,
     /// Acknowledges everything up to the end of the log.
     AcknowledgesLogEnd,
@@ -52,29 +52,29 @@ pub enum Driver {
     ForgetsSessions,
     /// Applies a command again if it was last applied before a snapshot was restored.
     SnapshotsWithoutSessions,
-    /// Forgets the sessions of clients when its clock says that nothing was applied for five minutes.
+    /// Expires client sessions after five minutes without an applied entry, by the local clock.
     ExpiresSessions,
-    /// Writes each entry as a record of its own, and syncs once.
+    /// Writes each entry as a separate record, under a single fsync.
     WritesEntriesApart,
-    /// Deletes the entries that a snapshot makes void in a record of its own, before the snapshot.
+    /// Truncates the entries that a snapshot invalidates in a separate record, before the snapshot.
     CutsTailApart,
-    /// Counts the entries of a message in one byte, and takes only so many. It acknowledges all.
+    /// Keeps a message's entry count in a byte and appends only that many, but acknowledges all.
     CountsEntriesInAByte,
-    /// Takes only as many entries of a message as it would send itself. It acknowledges all.
+    /// Drops received entries beyond its own batch limit, but acknowledges all.
     TakesAsManyAsItSends,
-    /// Restores the snapshot on its disk only if it takes snapshots itself.
+    /// Restores the snapshot on its disk only if it is configured to take snapshots itself.
     RestoresOnlyItsOwn,
-    /// Confirms any leader that asks, unless it uses ReadIndex itself.
+    /// With ReadIndex disabled locally, acknowledges ReadIndex heartbeats from any term.
     ConfirmsAnybody,
-    /// Does not keep the members with the state in a snapshot.
+    /// Omits the membership from snapshots.
     SnapshotsWithoutMembers,
-    /// A leader answers reads from its own state machine, without asking other nodes.
+    /// A leader serves reads from its local state machine, without contacting other nodes.
     ReadsLocally,
-    /// Any node answers reads from its own state machine.
+    /// Any node serves reads from its local state machine.
     ReadsFromFollowers,
-    /// A leader answers reads from its own state machine for some time after a majority has answered it.
+    /// A leader serves reads locally on an overlong lease, after a majority has replied.
     TrustsItsLease,
-    /// A leader answers writes as soon as they are in its own log.
+    /// A leader acknowledges writes as soon as they are in its own log.
     AnswersBeforeCommit,
     /// A node that is not leader redirects clients to itself.
     RedirectsToItself,
@@ -84,111 +84,112 @@ pub enum Driver {
     CandidateWaits,
     /// The time between heartbeats is longer than any election timeout.
     SlowHeartbeats,
-    /// Sends nothing more to a node that has not answered several messages in a row.
+    /// Stops sending to a node that has not replied to several consecutive messages.
     GivesUpOnFollowers,
 }
 
-/// The number of unanswered requests in a row at which the driver gives up on a node. The last of them is not sent.
-const PATIENCE: u32 = 10;
+/// Consecutive unanswered requests at which the driver gives up on a node. The last is not sent.
+const MAX_UNANSWERED: u32 = 10;
 
-/// The time after which the driver that lets sessions expire forgets them.
-const FORGETS_AFTER: Nanos = 300_000_000_000;
+/// Idle time after which [`Driver::ExpiresSessions`] drops all client sessions.
+const SESSION_TIMEOUT: Nanos = 300_000_000_000;
 
-/// The data of a driver that makes a mistake. With a correct driver, most of it stays at its default.
+/// State that faulty drivers need. With the correct driver, most of it keeps its default value.
 #[derive(Debug, Default, Hash)]
-pub(super) struct Notes {
+pub(super) struct BugState {
     /// The log on the node's disk.
-    pub(super) stored: Vec<Entry>,
+    pub(super) disk_log: Vec<Entry>,
     /// The last index of the log that was written.
     pub(super) last_written: Index,
     /// The state in the last snapshot that was written or restored.
-    pub(super) snapshot: Option<StateName>,
+    pub(super) snapshot_state: Option<StateName>,
     /// Whether a write has failed. With a correct driver, the process would have stopped.
-    pub(super) failed: bool,
-    /// Whether the start of the process is over.
+    pub(super) write_failed: bool,
+    /// Whether startup has completed.
     pub(super) started: bool,
     /// The last index that the driver treats as applied after a restart. It ignores the node's `apply` up to there.
-    pub(super) applied: Index,
-    /// The latest applied request of each session: in the term `term`, or since a snapshot was restored.
+    pub(super) skip_apply_up_to: Index,
+    /// Each session's latest applied request, since `term` began or a snapshot was restored.
     sessions: BTreeMap<u32, u64>,
-    term: Term,
-    /// When something was last applied, by this node's clock.
-    applied_at: Option<Nanos>,
-    /// Whether sessions were forgotten since the state machine was last restored.
-    expired: bool,
-    /// The last index of a request of which only a part was taken.
-    pub(super) claimed: Option<Index>,
-    /// When each node last answered, by this node's clock.
-    heard: BTreeMap<NodeId, Nanos>,
+    sessions_term: Term,
+    /// When an entry was last applied, on this node's clock.
+    last_applied_at: Option<Nanos>,
+    /// Whether sessions have expired since the state machine was last restored.
+    sessions_expired: bool,
+    /// The last index of an AppendEntries that was only partly appended, to be acknowledged anyway.
+    pub(super) claimed_match_index: Option<Index>,
+    /// When each node last replied, on this node's clock.
+    last_reply_at: BTreeMap<NodeId, Nanos>,
     /// The number of unanswered requests to each node.
     unanswered: BTreeMap<NodeId, u32>,
 }
 
-impl Notes {
-    /// Records a write that replaces the log from `from` on, and adds to `entries` the old entries after them, so that
-    /// these stay on the disk. Returns true if there were any.
-    pub(super) fn keep_tail(&mut self, from: Index, entries: &mut Vec<Entry>) -> bool {
-        let tail = self.stored.get(from as usize - 1 + entries.len()..).unwrap_or_default();
-        let stays = !tail.is_empty();
+impl BugState {
+    /// Records a write starting at `from`, first extending `entries` with the old entries beyond them so
+    /// that those survive on disk. Returns true if there were any.
+    pub(super) fn write_keeping_old_tail(&mut self, from: Index, entries: &mut Vec<Entry>) -> bool {
+        let tail = self.disk_log.get(from as usize - 1 + entries.len()..).unwrap_or_default();
+        let has_old_tail = !tail.is_empty();
         entries.extend_from_slice(tail);
         self.replace_tail(from, entries);
-        stays
+        has_old_tail
     }
 
     /// Records a write that replaces the log from `from` on.
     pub(super) fn replace_tail(&mut self, from: Index, entries: &[Entry]) {
-        self.stored.truncate(from as usize - 1);
-        self.stored.extend_from_slice(entries);
+        self.disk_log.truncate(from as usize - 1);
+        self.disk_log.extend_from_slice(entries);
     }
 
     /// Returns true if the command was applied before in this term. Records it as applied.
-    pub(super) fn applies_again(&mut self, term: Term, command: Command) -> bool {
-        if term != self.term {
+    pub(super) fn record_and_check_duplicate(&mut self, term: Term, command: Command) -> bool {
+        if term != self.sessions_term {
             self.sessions.clear();
-            self.term = term;
+            self.sessions_term = term;
         }
-        let before = self.sessions.insert(command.client(), command.serial());
-        before.is_some_and(|serial| serial >= command.serial())
+        let previous = self.sessions.insert(command.client(), command.serial());
+        previous.is_some_and(|serial| serial >= command.serial())
     }
 
-    /// Forgets all sessions if nothing was applied for a long time. Returns true if it ever did.
-    pub(super) fn expire(&mut self, now: Nanos) -> bool {
-        let before = self.applied_at.replace(now);
-        if before.is_some_and(|before| now.saturating_sub(before) > FORGETS_AFTER) {
+    /// Drops all sessions if nothing was applied for `SESSION_TIMEOUT`. Returns true if they have expired
+    /// at any time since the last restore.
+    pub(super) fn expire_sessions(&mut self, now: Nanos) -> bool {
+        let previous = self.last_applied_at.replace(now);
+        if previous.is_some_and(|previous| now.saturating_sub(previous) > SESSION_TIMEOUT) {
             self.sessions.clear();
-            self.expired = true;
+            self.sessions_expired = true;
         }
-        self.expired
+        self.sessions_expired
     }
 
-    /// Forgets all sessions, because a snapshot has others.
-    pub(super) fn forget_sessions(&mut self) {
+    /// Drops all sessions, because a restored snapshot replaces them.
+    pub(super) fn clear_sessions(&mut self) {
         self.sessions.clear();
-        self.expired = false;
+        self.sessions_expired = false;
     }
 
-    /// Records that a node has answered a request.
-    pub(super) fn answered(&mut self, from: NodeId, now: Nanos) {
-        self.heard.insert(from, now);
-        if let Some(count) = self.unanswered.get_mut(&from).filter(|count| **count < PATIENCE) {
+    /// Records a reply from a node.
+    pub(super) fn record_reply(&mut self, from: NodeId, now: Nanos) {
+        self.last_reply_at.insert(from, now);
+        if let Some(count) = self.unanswered.get_mut(&from).filter(|count| **count < MAX_UNANSWERED) {
             *count = 0;
         }
     }
 
-    /// This node becomes leader: forgets the earlier answers, which were for another term.
-    pub(super) fn leads(&mut self) {
-        self.heard.clear();
+    /// Discards the recorded replies, which belong to an earlier term.
+    pub(super) fn on_become_leader(&mut self) {
+        self.last_reply_at.clear();
     }
 
-    /// The number of nodes that have answered at or after `since`.
-    pub(super) fn heard_since(&self, since: Nanos) -> usize {
-        self.heard.values().filter(|heard| **heard >= since).count()
+    /// The number of nodes that have replied at or after `since`.
+    pub(super) fn count_replied_since(&self, since: Nanos) -> usize {
+        self.last_reply_at.values().filter(|replied_at| **replied_at >= since).count()
     }
 
     /// Counts a request to a node. Returns false if the driver has given up on this node.
-    pub(super) fn hopes_for(&mut self, to: NodeId) -> bool {
+    pub(super) fn should_send_to(&mut self, to: NodeId) -> bool {
         let count = self.unanswered.entry(to).or_default();
-        *count = (*count + 1).min(PATIENCE);
-        *count < PATIENCE
+        *count = (*count + 1).min(MAX_UNANSWERED);
+        *count < MAX_UNANSWERED
     }
 }

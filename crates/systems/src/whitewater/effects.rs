@@ -1,11 +1,13 @@
-//! Passes the effects of the node to the world.
+//! Passes the node's effects to the simulator.
 //!
-//! A correct driver only converts types. Every other [`Driver`] makes one mistake, at the place in this file where the
-//! effect passes.
+//! The correct driver only converts types. Every other [`Driver`] has one bug, implemented in the
+//! handler of the effect concerned.
 
 use crate::whitewater::Server;
-use crate::whitewater::driver::{Driver, Notes};
-use crate::whitewater::members::{command_for, members_in, members_of, set_of, shown};
+use crate::whitewater::driver::{BugState, Driver};
+use crate::whitewater::members::{
+    decode_members, encode_members, snapshot_members, to_membership, to_node_set,
+};
 use crate::whitewater::options::Options;
 use crate::whitewater::wire;
 use std::slice;
@@ -16,27 +18,27 @@ use whitewater_raft::members::Members;
 use whitewater_raft::message::Message;
 use whitewater_raft::node::Refused;
 use whitewater_raft::types as raft;
+use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
 use whitewater_sim::effects::Effects;
-use whitewater_sim::words::{HardState, NotLeader, Snapshot, StateName, Timer, Transferred};
 
-/// The election timeout in heartbeats, for the driver whose timeout is always the same.
-const SAME_TIMEOUT: Nanos = 4;
+/// The fixed election timeout of [`Driver::SameTimeout`], in heartbeat intervals.
+const FIXED_TIMEOUT_HEARTBEATS: Nanos = 4;
 
-/// The factor by which the driver with slow heartbeats lengthens their interval.
-const SLOWNESS: Nanos = 8;
+/// The factor by which [`Driver::SlowHeartbeats`] lengthens the heartbeat interval.
+const SLOW_HEARTBEAT_FACTOR: Nanos = 8;
 
-/// The state between the node and the world: the driver, its data, and a reused buffer for entries.
+/// The driver variant, its state, and a reusable entry buffer.
 #[derive(Debug)]
 pub(super) struct DriverState {
     pub(super) driver: Driver,
     pub(super) heartbeat: Nanos,
-    pub(super) notes: Notes,
+    pub(super) bug_state: BugState,
     pub(super) options: Options,
-    entries: Vec<Entry>,
-    /// A hard state that a driver with a mistake has not written yet.
-    pub(super) late: Option<HardState>,
-    /// Whether a driver with a mistake still has to sync what it has written.
-    pub(super) unsynced: bool,
+    entry_buffer: Vec<Entry>,
+    /// A hard state that a faulty driver has not written yet.
+    pub(super) delayed_hard_state: Option<HardState>,
+    /// Whether a faulty driver has postponed an fsync.
+    pub(super) needs_sync: bool,
 }
 
 impl DriverState {
@@ -44,132 +46,138 @@ impl DriverState {
         Self {
             driver,
             heartbeat,
-            notes: Notes::default(),
+            bug_state: BugState::default(),
             options,
-            entries: Vec::new(),
-            late: None,
-            unsynced: false,
+            entry_buffer: Vec::new(),
+            delayed_hard_state: None,
+            needs_sync: false,
         }
     }
 
-    /// The process has found this log on its disk, after a snapshot up to `covered`.
-    pub(super) fn recovered(&mut self, covered: Index, log: &[Entry], effects: &mut Effects<'_, Server>) {
-        let last = covered + log.len() as Index;
-        self.notes.last_written = last;
+    /// Initializes the driver with the recovered log, which follows a snapshot that ends at `snapshot_index`.
+    pub(super) fn on_recovery(
+        &mut self,
+        snapshot_index: Index,
+        log: &[Entry],
+        effects: &mut Effects<'_, Server>,
+    ) {
+        let last_index = snapshot_index + log.len() as Index;
+        self.bug_state.last_written = last_index;
         if self.driver == Driver::ResurrectsTruncated {
-            self.notes.stored.resize(covered as usize, Entry { term: 0, command: None });
-            self.notes.stored.extend_from_slice(log);
+            self.bug_state.disk_log.resize(snapshot_index as usize, Entry { term: 0, command: None });
+            self.bug_state.disk_log.extend_from_slice(log);
         }
         if matches!(self.driver, Driver::SkipsReplay | Driver::AppliesLogAtStart) {
-            self.notes.applied = last;
+            self.bug_state.skip_apply_up_to = last_index;
         }
         if self.driver == Driver::AppliesLogAtStart && !log.is_empty() {
-            effects.mistaken();
-            (covered + 1..).zip(log).for_each(|(index, entry)| effects.apply(index, entry.command));
+            effects.mark_bug_triggered();
+            (snapshot_index + 1..).zip(log).for_each(|(index, entry)| effects.apply(index, entry.command));
         }
     }
 
-    /// A node has answered an AppendEntries of the current term. Only some drivers with a mistake need this.
-    pub(super) fn answered(&mut self, from: raft::NodeId, effects: &Effects<'_, Server>) {
+    /// Records an AppendEntries reply of the current term. Only some faulty drivers need this.
+    pub(super) fn record_reply(&mut self, from: raft::NodeId, effects: &Effects<'_, Server>) {
         if matches!(self.driver, Driver::TrustsItsLease | Driver::GivesUpOnFollowers) {
-            self.notes.answered(from, effects.clock());
+            self.bug_state.record_reply(from, effects.clock());
         }
     }
 
-    /// The step is over: a driver that has delayed a write or a sync carries it out now.
+    /// Ends the step, performing any write or fsync that a faulty driver has delayed.
     #[inline]
-    pub(super) fn close(&mut self, effects: &mut Effects<'_, Server>) {
-        if self.late.is_some() || self.unsynced {
-            self.catch_up(effects);
+    pub(super) fn finish_step(&mut self, effects: &mut Effects<'_, Server>) {
+        if self.delayed_hard_state.is_some() || self.needs_sync {
+            self.flush_delayed(effects);
         }
     }
 
-    fn catch_up(&mut self, effects: &mut Effects<'_, Server>) {
-        if let Some(hard_state) = self.late.take() {
+    fn flush_delayed(&mut self, effects: &mut Effects<'_, Server>) {
+        if let Some(hard_state) = self.delayed_hard_state.take() {
             effects.write(Some(hard_state), None);
             effects.sync();
         }
-        if std::mem::take(&mut self.unsynced) {
+        if std::mem::take(&mut self.needs_sync) {
             effects.sync();
         }
     }
 
     /// Returns true if the driver passes each entry to the state machine once and unchanged.
-    fn applies_what_it_is_told(&self) -> bool {
-        let retries = matches!(
+    fn applies_correctly(&self) -> bool {
+        let has_session_bug = matches!(
             self.driver,
             Driver::AppliesRetriesTwice
                 | Driver::ForgetsSessions
                 | Driver::ExpiresSessions
                 | Driver::SnapshotsWithoutSessions
         );
-        !retries && self.notes.applied == 0
+        !has_session_bug && self.bug_state.skip_apply_up_to == 0
     }
 
-    /// Returns true if the members of the cluster can change. Then the log has entries that no client asked for.
-    pub(super) fn has_administrator(&self) -> bool {
-        self.options.members > 0
+    /// Returns true if membership changes are enabled, so the log may contain configuration entries.
+    pub(super) fn has_dynamic_membership(&self) -> bool {
+        self.options.initial_members > 0
     }
 }
 
-/// Converts a snapshot to the type of the world.
-fn snapshot_of(&raft::Snapshot { last_index, last_term, state }: &raft::Snapshot) -> Snapshot {
+fn to_sim_snapshot(&raft::Snapshot { last_index, last_term, state }: &raft::Snapshot) -> Snapshot {
     Snapshot { last_index, last_term, state: StateName(state) }
 }
 
-/// The sink of the node's effects.
-pub(super) struct Out<'a, 'w> {
-    pub(super) desk: &'a mut DriverState,
+/// Receives the node's effects and passes them through the driver to the simulator.
+pub(super) struct DriverSink<'a, 'w> {
+    pub(super) driver_state: &'a mut DriverState,
     pub(super) effects: &'a mut Effects<'w, Server>,
 }
 
-impl Sink<Command> for Out<'_, '_> {
+impl Sink<Command> for DriverSink<'_, '_> {
     fn write(&mut self, record: Record<'_, Command>) {
-        let DriverState { driver, notes, entries, late, unsynced, .. } = &mut *self.desk;
-        let last_written = notes.last_written;
+        let DriverState { driver, bug_state, entry_buffer: entries, delayed_hard_state, needs_sync, .. } =
+            &mut *self.driver_state;
+        let last_written = bug_state.last_written;
         let hard_state = record.hard_state.map(|state| HardState {
             term: state.current_term,
             vote: state.voted_for.map(|node| NodeId(node.0)).filter(|_| *driver != Driver::NeverStoresVote),
         });
-        let forgotten = record.hard_state.is_some_and(|state| state.voted_for.is_some());
-        if forgotten && *driver == Driver::NeverStoresVote {
-            self.effects.mistaken();
+        let has_vote = record.hard_state.is_some_and(|state| state.voted_for.is_some());
+        if has_vote && *driver == Driver::NeverStoresVote {
+            self.effects.mark_bug_triggered();
         }
         let suffix = record.suffix.map(|Suffix { from, entries: suffix }| {
-            let seen = |entry: &raft::Entry<Command>| Entry { term: entry.term, command: entry.command };
+            let to_sim_entry =
+                |entry: &raft::Entry<Command>| Entry { term: entry.term, command: entry.command };
             entries.clear();
-            entries.extend(suffix.iter().map(seen));
-            notes.last_written = from - 1 + entries.len() as Index;
+            entries.extend(suffix.iter().map(to_sim_entry));
+            bug_state.last_written = from - 1 + entries.len() as Index;
             if *driver == Driver::ResurrectsTruncated {
-                if notes.keep_tail(from, entries) {
-                    self.effects.mistaken();
+                if bug_state.write_keeping_old_tail(from, entries) {
+                    self.effects.mark_bug_triggered();
                 }
-            } else if !notes.stored.is_empty() {
-                notes.replace_tail(from, entries);
+            } else if !bug_state.disk_log.is_empty() {
+                bug_state.replace_tail(from, entries);
             }
             (from, &entries[..])
         });
         match (record.snapshot, suffix) {
             (Some(snapshot), suffix) => {
-                let snapshot = snapshot_of(&snapshot);
-                *unsynced |= *driver == Driver::SnapshotsBeforeSync;
-                let before = notes.snapshot.replace(snapshot.state);
+                let snapshot = to_sim_snapshot(&snapshot);
+                *needs_sync |= *driver == Driver::SnapshotsBeforeSync;
+                let previous_state = bug_state.snapshot_state.replace(snapshot.state);
                 if *driver == Driver::CutsTailApart
                     && let Some((from, tail)) = suffix.filter(|(from, _)| *from <= last_written)
                 {
-                    self.effects.mistaken();
+                    self.effects.mark_bug_triggered();
                     self.effects.write(None, Some((from, tail)));
                     return self.effects.write_snapshot(hard_state, snapshot, None);
                 }
-                if let Some(state) = before.filter(|_| *driver == Driver::CompactsBeforeSnapshot) {
-                    self.effects.mistaken();
+                if let Some(state) = previous_state.filter(|_| *driver == Driver::CompactsBeforeSnapshot) {
+                    self.effects.mark_bug_triggered();
                     self.effects.write_snapshot(None, Snapshot { state, ..snapshot }, None);
                 }
                 self.effects.write_snapshot(hard_state, snapshot, suffix);
             }
-            (None, None) if *driver == Driver::VotesBeforeSync => *late = hard_state,
+            (None, None) if *driver == Driver::VotesBeforeSync => *delayed_hard_state = hard_state,
             (None, Some((from, entries))) if *driver == Driver::WritesEntriesApart && entries.len() > 1 => {
-                self.effects.mistaken();
+                self.effects.mark_bug_triggered();
                 for (index, entry) in (from..).zip(entries) {
                     let hard_state = hard_state.filter(|_| index == from);
                     self.effects.write(hard_state, Some((index, slice::from_ref(entry))));
@@ -180,9 +188,9 @@ impl Sink<Command> for Out<'_, '_> {
     }
 
     fn sync(&mut self) {
-        if self.desk.driver == Driver::EntriesBeforeSync {
-            self.desk.unsynced = true;
-        } else if self.desk.late.is_none() && !self.desk.unsynced {
+        if self.driver_state.driver == Driver::EntriesBeforeSync {
+            self.driver_state.needs_sync = true;
+        } else if self.driver_state.delayed_hard_state.is_none() && !self.driver_state.needs_sync {
             self.effects.sync();
         }
     }
@@ -192,34 +200,35 @@ impl Sink<Command> for Out<'_, '_> {
     }
 
     fn send(&mut self, to: raft::NodeId, message: Message<'_, Command>) {
-        if self.desk.driver == Driver::Honest {
-            self.effects.send_with(NodeId(to.0), &wire::brief(&message), |wire| wire.write(&message));
-        } else if let Some(message) = self.desk.lets_go(to, message, self.effects) {
-            let restamps = self.desk.driver == Driver::RestampsEntries;
-            self.effects.send_with(NodeId(to.0), &wire::brief(&message), |wire| {
-                wire.write(&message);
+        if self.driver_state.driver == Driver::Honest {
+            self.effects
+                .send_with(NodeId(to.0), &wire::message_info(&message), |wire| wire.copy_from(&message));
+        } else if let Some(message) = self.driver_state.filter_outgoing(to, message, self.effects) {
+            let restamps = self.driver_state.driver == Driver::RestampsEntries;
+            self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire| {
+                wire.copy_from(&message);
                 if restamps {
-                    wire.restamp();
+                    wire.overwrite_entry_terms();
                 }
             });
         }
     }
 
     fn set_timer(&mut self, timer: NodeTimer, reason: Reason) {
-        let DriverState { driver, heartbeat, .. } = *self.desk;
+        let DriverState { driver, heartbeat, .. } = *self.driver_state;
         match timer {
             NodeTimer::Election if driver == Driver::SameTimeout => {
-                self.effects.mistaken();
-                self.effects.set_interval_timer(SAME_TIMEOUT * heartbeat);
+                self.effects.mark_bug_triggered();
+                self.effects.set_interval_timer(FIXED_TIMEOUT_HEARTBEATS * heartbeat);
             }
             NodeTimer::Election if driver == Driver::CandidateWaits && reason == Reason::Campaigning => {
-                self.effects.mistaken();
+                self.effects.mark_bug_triggered();
                 self.effects.cancel_timer(Timer::Election);
             }
             NodeTimer::Election => self.effects.set_election_timer(),
             NodeTimer::Heartbeat if driver == Driver::SlowHeartbeats => {
-                self.effects.mistaken();
-                self.effects.set_interval_timer(SLOWNESS * heartbeat);
+                self.effects.mark_bug_triggered();
+                self.effects.set_interval_timer(SLOW_HEARTBEAT_FACTOR * heartbeat);
             }
             NodeTimer::Heartbeat => self.effects.set_interval_timer(heartbeat),
         }
@@ -228,11 +237,11 @@ impl Sink<Command> for Out<'_, '_> {
     fn cancel_timer(&mut self, timer: NodeTimer) {
         match timer {
             // This driver uses one timer for elections and heartbeats. The node sets it again right after this.
-            NodeTimer::Election if self.desk.driver == Driver::SameTimeout => {
+            NodeTimer::Election if self.driver_state.driver == Driver::SameTimeout => {
                 self.effects.cancel_timer(Timer::Interval);
             }
             NodeTimer::Election => {
-                self.desk.notes.leads();
+                self.driver_state.bug_state.on_become_leader();
                 self.effects.cancel_timer(Timer::Election);
             }
             NodeTimer::Heartbeat => self.effects.cancel_timer(Timer::Interval),
@@ -240,32 +249,33 @@ impl Sink<Command> for Out<'_, '_> {
     }
 
     fn apply(&mut self, first: Index, entries: &[raft::Entry<Command>]) {
-        let is_asked_for = |command: &Command| Membership::of(*command).is_none();
-        if self.desk.applies_what_it_is_told() {
-            return match self.desk.has_administrator() {
+        let is_client_command = |command: &Command| Membership::from_command(*command).is_none();
+        if self.driver_state.applies_correctly() {
+            return match self.driver_state.has_dynamic_membership() {
                 false => self.effects.apply_all(first, entries.iter().map(|entry| entry.command)),
                 true => {
-                    let commands = entries.iter().map(|entry| entry.command.filter(is_asked_for));
+                    let commands = entries.iter().map(|entry| entry.command.filter(is_client_command));
                     self.effects.apply_all(first, commands);
                 }
             };
         }
-        let DriverState { driver, notes, .. } = self.desk;
-        let by_term = *driver == Driver::ForgetsSessions;
-        let by_clock = *driver == Driver::ExpiresSessions && notes.expire(self.effects.clock());
-        let remembers = by_term || by_clock || *driver == Driver::SnapshotsWithoutSessions;
+        let DriverState { driver, bug_state, .. } = self.driver_state;
+        let resets_per_term = *driver == Driver::ForgetsSessions;
+        let has_expired =
+            *driver == Driver::ExpiresSessions && bug_state.expire_sessions(self.effects.clock());
+        let tracks_sessions = resets_per_term || has_expired || *driver == Driver::SnapshotsWithoutSessions;
         for (index, entry) in (first..).zip(entries) {
-            let term = if by_term { entry.term } else { 0 };
-            match entry.command.filter(is_asked_for) {
-                _ if index <= notes.applied => {
+            let term = if resets_per_term { entry.term } else { 0 };
+            match entry.command.filter(is_client_command) {
+                _ if index <= bug_state.skip_apply_up_to => {
                     if *driver == Driver::SkipsReplay {
-                        self.effects.mistaken();
+                        self.effects.mark_bug_triggered();
                     }
                 }
                 Some(command) if *driver == Driver::AppliesRetriesTwice => {
                     self.effects.apply_always(index, command);
                 }
-                Some(command) if remembers && !notes.applies_again(term, command) => {
+                Some(command) if tracks_sessions && !bug_state.record_and_check_duplicate(term, command) => {
                     self.effects.apply_always(index, command);
                 }
                 command => self.effects.apply(index, command),
@@ -278,28 +288,28 @@ impl Sink<Command> for Out<'_, '_> {
     }
 
     fn pieces(&self, _: &raft::Snapshot) -> u32 {
-        self.desk.options.snapshot_pieces
+        self.driver_state.options.snapshot_chunks
     }
 
-    fn keep_piece_of(&mut self, snapshot: &raft::Snapshot, piece: u32, pieces: u32) {
-        self.effects.store_chunk(snapshot.last_index, piece + 1, pieces);
+    fn keep_piece_of(&mut self, snapshot: &raft::Snapshot, chunk: u32, chunk_count: u32) {
+        self.effects.store_chunk(snapshot.last_index, chunk + 1, chunk_count);
     }
 
     fn restore(&mut self, snapshot: &raft::Snapshot) {
-        let DriverState { driver, notes, .. } = &mut *self.desk;
-        let snapshot = snapshot_of(snapshot);
-        notes.snapshot = Some(snapshot.state);
-        notes.forget_sessions();
-        if notes.started || *driver != Driver::RestoresNothingAtStart {
+        let DriverState { driver, bug_state, .. } = &mut *self.driver_state;
+        let snapshot = to_sim_snapshot(snapshot);
+        bug_state.snapshot_state = Some(snapshot.state);
+        bug_state.clear_sessions();
+        if bug_state.started || *driver != Driver::RestoresNothingAtStart {
             self.effects.restore(snapshot);
         } else {
-            self.effects.mistaken();
+            self.effects.mark_bug_triggered();
         }
     }
 
     fn reply(&mut self, index: Index, command: &Command) {
-        // Nobody waits for an answer to a configuration.
-        if !self.desk.has_administrator() || Membership::of(*command).is_none() {
+        // Configuration entries have no client to reply to.
+        if !self.driver_state.has_dynamic_membership() || Membership::from_command(*command).is_none() {
             self.effects.reply(*command, index);
         }
     }
@@ -315,29 +325,29 @@ impl Sink<Command> for Out<'_, '_> {
     }
 
     fn members(&self, command: &Command) -> Option<Members> {
-        members_in(*command)
+        decode_members(*command)
     }
 
     fn command(&self, members: &Members) -> Option<Command> {
-        command_for(members)
+        encode_members(members)
     }
 
     fn snapshot_with(&mut self, members: &Members) -> u64 {
         let state = self.effects.capture();
-        if self.desk.driver == Driver::SnapshotsWithoutMembers {
-            self.effects.mistaken();
-        } else if let Some(bytes) = shown(members).to_bytes() {
+        if self.driver_state.driver == Driver::SnapshotsWithoutMembers {
+            self.effects.mark_bug_triggered();
+        } else if let Some(bytes) = to_membership(members).to_bytes() {
             self.effects.attach(state, &bytes);
         }
         state.0
     }
 
     fn members_of(&self, snapshot: &raft::Snapshot) -> Option<Members> {
-        members_of(snapshot, self.effects)
+        snapshot_members(snapshot, self.effects)
     }
 
-    fn transferred(&mut self, to: raft::NodeId, is_over: bool) {
-        if is_over {
+    fn transferred(&mut self, to: raft::NodeId, is_done: bool) {
+        if is_done {
             self.effects.transfer_completed(NodeId(to.0));
         } else {
             self.effects.transferred(NodeId(to.0), Transferred::GaveUp);
@@ -346,26 +356,31 @@ impl Sink<Command> for Out<'_, '_> {
 }
 
 impl Server {
-    /// Passes an administrator's wish to the node, and remembers it until it is done.
-    pub(super) fn want_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        let (voters, learners) = (set_of(wanted.voters), set_of(wanted.learners));
-        let Self { node, desk, .. } = self;
-        if node.change_members(voters, learners, &mut Out { desk, effects }).is_err() {
+    /// Proposes a membership change to the node, and tracks it until it completes.
+    pub(super) fn propose_membership(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        let (voters, learners) = (to_node_set(target.voters), to_node_set(target.learners));
+        let Self { node, driver_state, .. } = self;
+        if node.change_members(voters, learners, &mut DriverSink { driver_state, effects }).is_err() {
             return effects.change_refused();
         }
-        self.wanted = Some(wanted);
-        self.tell_members(effects);
+        self.pending_membership = Some(target);
+        self.report_membership_change(effects);
     }
 
-    /// Reports a change that is done. Must be called after each step while one is wanted.
+    /// Reports the pending membership change once it completes. Call after every step while a change is
+    /// pending.
     #[cold]
-    pub(super) fn tell_members(&mut self, effects: &mut Effects<'_, Self>) {
-        let leads = self.node.role() == raft::Role::Leader;
-        let done = self.node.settled_members().map(shown).filter(|members| Some(*members) == self.wanted);
-        // A leader that has committed its own removal leads no more.
-        if let Some(members) = done {
+    pub(super) fn report_membership_change(&mut self, effects: &mut Effects<'_, Self>) {
+        let is_leader = self.node.role() == raft::Role::Leader;
+        let completed = self
+            .node
+            .committed_members()
+            .map(to_membership)
+            .filter(|members| Some(*members) == self.pending_membership);
+        // Report even if no longer leader: a leader steps down when it commits its own removal.
+        if let Some(members) = completed {
             effects.members_changed(members);
         }
-        self.wanted = self.wanted.filter(|_| leads && done.is_none());
+        self.pending_membership = self.pending_membership.filter(|_| is_leader && completed.is_none());
     }
 }

@@ -1,41 +1,41 @@
-//! Changes of the members: the node's configurations as those of the world, and as commands in the log.
+//! Converts the node's configurations to and from the simulator's memberships and log commands.
 
 use crate::whitewater::Server;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Command;
 use whitewater_raft::members::{Members, NodeSet};
 use whitewater_raft::types as raft;
+use whitewater_sim::contract_types::StateName;
 use whitewater_sim::effects::Effects;
-use whitewater_sim::words::StateName;
 
-/// The node's configuration, as the world knows it.
-pub(super) fn shown(members: &Members) -> Membership {
+/// Converts the node's configuration to the simulator's type.
+pub(super) fn to_membership(members: &Members) -> Membership {
     let bits = |set: NodeSet| set.iter().fold(0, |bits, node| bits | 1 << node.0);
     let Members { voters, outgoing, learners } = *members;
     Membership { voters: bits(voters), outgoing: bits(outgoing), learners: bits(learners) }
 }
 
-pub(super) fn set_of(bits: u64) -> NodeSet {
+pub(super) fn to_node_set(bits: u64) -> NodeSet {
     (0..64).map(raft::NodeId).filter(|node| bits >> node.0 & 1 == 1).collect()
 }
 
-/// Reverses [`shown`].
-pub(super) fn members(shown: Membership) -> Members {
-    let Membership { voters, outgoing, learners } = shown;
-    Members { voters: set_of(voters), outgoing: set_of(outgoing), learners: set_of(learners) }
+/// The inverse of [`to_membership`].
+pub(super) fn from_membership(membership: Membership) -> Members {
+    let Membership { voters, outgoing, learners } = membership;
+    Members { voters: to_node_set(voters), outgoing: to_node_set(outgoing), learners: to_node_set(learners) }
 }
 
-/// The configuration that a command stands for.
-pub(super) fn members_in(command: Command) -> Option<Members> {
-    Membership::of(command).map(members)
+/// Decodes a configuration from a command; `None` for a client command.
+pub(super) fn decode_members(command: Command) -> Option<Members> {
+    Membership::from_command(command).map(from_membership)
 }
 
-/// The command that stands for a configuration.
-pub(super) fn command_for(members: &Members) -> Option<Command> {
-    shown(members).to_command()
+/// Encodes a configuration as a command.
+pub(super) fn encode_members(members: &Members) -> Option<Command> {
+    to_membership(members).to_command()
 }
 
-/// The members that were kept with the state of a snapshot.
-pub(super) fn members_of(snapshot: &raft::Snapshot, effects: &Effects<'_, Server>) -> Option<Members> {
-    Membership::of_bytes(effects.attached(StateName(snapshot.state))).map(members)
+/// The configuration attached to a snapshot's state.
+pub(super) fn snapshot_members(snapshot: &raft::Snapshot, effects: &Effects<'_, Server>) -> Option<Members> {
+    Membership::from_bytes(effects.attached(StateName(snapshot.state))).map(from_membership)
 }

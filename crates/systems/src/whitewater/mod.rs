@@ -1,19 +1,19 @@
-//! Adapter for Whitewater's own Raft node, with its planted bugs.
+//! Adapter for the built-in Raft and its planted bugs.
 //!
-//! | content | file |
+//! | contents | module |
 //! |---|---|
-//! | the system, its replica, and what the checks observe | this file |
-//! | the node's effects as effects of the world | `effects` |
-//! | the list of drivers with a mistake | `driver` |
-//! | changes of the members | `members` |
-//! | the options in a scenario | `options` |
-//! | messages as a driver with a mistake passes them | `faulty_messages` |
-//! | the steps that a planted mistake changes | `bug_steps` |
+//! | the system, its replica, and what the checkers observe | this module |
+//! | translation of the node's effects to the simulator's | `effects` |
+//! | the list of faulty drivers | `driver` |
+//! | membership conversions | `members` |
+//! | scenario options | `options` |
+//! | how faulty drivers modify messages | `faulty_messages` |
+//! | detection of the steps that a planted bug affects | `bug_steps` |
 //! | the same node behind its service API, as a second system | `service` |
-//! | messages in the form that the world transports | `wire` |
+//! | owned messages for the simulated network | `wire` |
 //!
-//! The node and the world have almost the same effects, so the adapter mostly converts types. A planted bug either
-//! replaces a rule in the node's table, or uses a [`Driver`] that makes a mistake.
+//! The node and the simulator have almost the same effects, so the adapter mostly converts types. A
+//! planted bug either replaces a rule in the node's rule table or selects a faulty [`Driver`].
 
 mod bug_steps;
 pub mod bugs;
@@ -30,10 +30,10 @@ pub use crate::whitewater::driver::Driver;
 pub use crate::whitewater::options::{HONEST_AFTER, HONEST_IN};
 pub use crate::whitewater::wire::Wire;
 
-use crate::whitewater::bug_steps::{Did, Truth};
-use crate::whitewater::effects::{DriverState, Out};
+use crate::whitewater::bug_steps::{EffectHasher, ShadowNodes};
+use crate::whitewater::effects::{DriverSink, DriverState};
 use crate::whitewater::options::Options;
-use crate::whitewater::tables::Tables;
+use crate::whitewater::tables::RuleTables;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
@@ -44,43 +44,43 @@ use whitewater_raft::quorum::majority;
 use whitewater_raft::rules::{FeatureRules, Rules};
 use whitewater_raft::types as raft;
 use whitewater_scenario::plan::SystemConfig;
+use whitewater_sim::contract_types::{HardState, NotLeader, Timer, Transferred};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Timer, Transferred};
 
-/// Whitewater's own node as a system under test, with the rules and options that a scenario sets.
+/// The built-in Raft as a system under test, with a scenario's rules and options.
 #[derive(Clone, Copy, Debug)]
 pub struct Whitewater {
-    rules: Tables,
+    rules: RuleTables,
     has_custom_rules: bool,
     driver: Driver,
     options: Options,
 }
 
 impl Whitewater {
-    /// The same system with another table of rules.
+    /// Replaces the table of core rules.
     #[must_use]
     pub fn with_rules(self, rules: Rules<Command>) -> Self {
-        Self { rules: Tables { core: rules, ..self.rules }, has_custom_rules: true, ..self }
+        Self { rules: RuleTables { core: rules, ..self.rules }, has_custom_rules: true, ..self }
     }
 
-    /// The same system with another table of feature rules.
+    /// Replaces the table of feature rules.
     #[must_use]
     pub fn with_feature_rules(self, features: FeatureRules<Command>) -> Self {
-        Self { rules: Tables { features, ..self.rules }, has_custom_rules: true, ..self }
+        Self { rules: RuleTables { features, ..self.rules }, has_custom_rules: true, ..self }
     }
 }
 
-/// The length of a leader's lease in heartbeats, for the driver that uses one.
-const LEASE: Nanos = 10;
+/// The lease duration of [`Driver::TrustsItsLease`], in heartbeat intervals.
+const LEASE_HEARTBEATS: Nanos = 10;
 
 impl System for Whitewater {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        let (rules, driver) = bugs::planted(choice.bugs())?;
-        Ok(Self { rules, has_custom_rules: false, driver, options: Options::read(choice)? })
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        let (rules, driver) = bugs::inject_bugs(config.bugs())?;
+        Ok(Self { rules, has_custom_rules: false, driver, options: Options::from_config(config)? })
     }
 
     fn treats_nodes_alike(&self) -> bool {
@@ -88,67 +88,70 @@ impl System for Whitewater {
     }
 
     fn explorable(&self) -> Result<(), Unsupported> {
-        let why = "depend on step numbers, which explore does not model; remove them";
-        let refusal = |_| Err(Unsupported(format!("{HONEST_AFTER} and {HONEST_IN} {why}")));
-        self.options.limits.map_or(Ok(()), refusal)
+        let reason = "depend on step numbers, which explore does not model; remove them";
+        let to_error = |_| Err(Unsupported(format!("{HONEST_AFTER} and {HONEST_IN} {reason}")));
+        self.options.bug_limits.map_or(Ok(()), to_error)
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let options = &self.options;
-        let honest = options.limits.is_some_and(|limits| limits.are_reached(effects.step()));
-        let (rules, driver) = match (honest, self.driver) {
-            (true, _) => (Tables::CORRECT, Driver::Honest),
+        let is_bug_disabled = options.bug_limits.is_some_and(|limits| limits.disables_bug_in(effects.step()));
+        let (rules, driver) = match (is_bug_disabled, self.driver) {
+            (true, _) => (RuleTables::CORRECT, Driver::Honest),
             (false, Driver::RestoresOnlyItsOwn) if options.snapshot_every == u64::MAX => {
                 (self.rules, Driver::RestoresNothingAtStart)
             }
             (false, driver) => (self.rules, driver),
         };
-        let (hard_state, log) = recover(driver, &boot);
-        if boot.torn.is_some() && driver == Driver::AcceptsTornRecords {
-            effects.mistaken();
+        let (hard_state, log) = recover(driver, &start_state);
+        if start_state.torn.is_some() && driver == Driver::AcceptsTornRecords {
+            effects.mark_bug_triggered();
         }
         let config = raft::Config {
-            id: raft::NodeId(boot.node.0),
-            voters: options.founders(&boot),
+            id: raft::NodeId(start_state.node.0),
+            voters: options.initial_voters(&start_state),
             entries_per_append: options.entries_per_append,
             snapshot_every: options.snapshot_every,
         };
-        let stored = stored(hard_state, &boot, &log);
-        let mut desk = DriverState::new(driver, boot.heartbeat, *options);
-        desk.recovered(boot.snapshot.last_index, &log, effects);
+        let stored = to_stored(hard_state, &start_state, &log);
+        let mut driver_state = DriverState::new(driver, start_state.heartbeat, *options);
+        driver_state.on_recovery(start_state.snapshot.last_index, &log, effects);
         let (features, now) =
-            (options.features(&boot), if options.need_time() { effects.clock() } else { 0 });
-        let truth = options.limits.map(|limits| {
-            let paper = Node::start_with(
+            (options.features(&start_state), if options.needs_clock() { effects.clock() } else { 0 });
+        let shadows = options.bug_limits.map(|limits| {
+            let reference = Node::start_with(
                 features,
                 now,
                 config.clone(),
                 Rules::PAPER,
                 stored.clone(),
-                &mut Did::with(members::members_of(&stored.snapshot, effects), options.snapshot_pieces),
+                &mut EffectHasher::new(
+                    members::snapshot_members(&stored.snapshot, effects),
+                    options.snapshot_chunks,
+                ),
             );
-            Truth::new(limits, (self.rules, self.driver), paper)
+            ShadowNodes::new(limits, (self.rules, self.driver), reference)
         });
-        let out = &mut Out { desk: &mut desk, effects };
-        let mut node = Node::start_with(features, now, config, rules.core, stored, out);
+        let sink = &mut DriverSink { driver_state: &mut driver_state, effects };
+        let mut node = Node::start_with(features, now, config, rules.core, stored, sink);
         node.set_feature_rules(rules.features);
         if let Cow::Borrowed(_) = log {
             // The log equals the one on disk, so no entry counts as changed.
             node.mark_log_seen();
         }
-        desk.close(effects);
-        desk.notes.started = true;
-        let truth = truth.map(|truth| truth.beside(&node));
+        driver_state.finish_step(effects);
+        driver_state.bug_state.started = true;
+        let shadows = shadows.map(|shadows| shadows.with_planted_node(&node));
         Server {
             node,
-            desk,
-            taken: Vec::new(),
-            needs_time: options.need_time(),
+            driver_state,
+            last_request_index: Vec::new(),
+            needs_time: options.needs_clock(),
             read_index: options.read_index,
-            leads_unheard: options.leads_unheard(&boot),
-            wanted: None,
+            step_down_timeout: options.step_down_timeout(&start_state),
+            pending_membership: None,
             has_custom_rules: self.has_custom_rules,
-            truth,
+            shadows,
         }
     }
 
@@ -157,63 +160,65 @@ impl System for Whitewater {
     }
 }
 
-/// The recovered state in the types of the node.
-fn stored(hard_state: HardState, boot: &StartState<'_>, log: &[Entry]) -> raft::Stored<Command> {
+/// Converts the recovered state to the node's types.
+fn to_stored(hard_state: HardState, start_state: &StartState<'_>, log: &[Entry]) -> raft::Stored<Command> {
     raft::Stored {
         hard_state: raft::HardState {
             current_term: hard_state.term,
             voted_for: hard_state.vote.map(|node| raft::NodeId(node.0)),
         },
         snapshot: raft::Snapshot {
-            last_index: boot.snapshot.last_index,
-            last_term: boot.snapshot.last_term,
-            state: boot.snapshot.state.0,
+            last_index: start_state.snapshot.last_index,
+            last_term: start_state.snapshot.last_term,
+            state: start_state.snapshot.state.0,
         },
-        entries: with_room(log.iter().map(|entry| raft::Entry { term: entry.term, command: entry.command })),
+        entries: collect_with_headroom(
+            log.iter().map(|entry| raft::Entry { term: entry.term, command: entry.command }),
+        ),
     }
 }
 
-/// Copies the entries into a vector with room for more, because the log will grow, and the first append would copy it
-/// again. The capacity is a power of two, so that the next start of a node can reuse this memory.
-fn with_room<E>(entries: impl ExactSizeIterator<Item = E>) -> Vec<E> {
+/// Collects the entries with spare capacity, so that the first append does not reallocate. The
+/// capacity is a power of two, so that the next node to start can reuse the allocation.
+fn collect_with_headroom<E>(entries: impl ExactSizeIterator<Item = E>) -> Vec<E> {
     let mut log = Vec::with_capacity((entries.len() + 1).next_power_of_two());
     log.extend(entries);
     log
 }
 
-/// The hard state and the log that the replica recovers. The world has already removed a torn record;
-/// [`Driver::AcceptsTornRecords`] adds it again.
-fn recover<'a>(driver: Driver, boot: &StartState<'a>) -> (HardState, Cow<'a, [Entry]>) {
-    let (mut hard_state, mut log) = (boot.hard_state, Cow::Borrowed(boot.log));
-    if let Some(torn) = boot.torn.filter(|_| driver == Driver::AcceptsTornRecords) {
+/// The hard state and log that the node recovers. The simulator has already dropped any torn record;
+/// [`Driver::AcceptsTornRecords`] puts it back.
+fn recover<'a>(driver: Driver, start_state: &StartState<'a>) -> (HardState, Cow<'a, [Entry]>) {
+    let (mut hard_state, mut log) = (start_state.hard_state, Cow::Borrowed(start_state.log));
+    if let Some(torn) = start_state.torn.filter(|_| driver == Driver::AcceptsTornRecords) {
         hard_state = torn.hard_state.unwrap_or(hard_state);
         if let Some((from, entries)) = torn.suffix {
-            log.to_mut().truncate((from - boot.snapshot.last_index) as usize - 1);
+            log.to_mut().truncate((from - start_state.snapshot.last_index) as usize - 1);
             log.to_mut().extend_from_slice(entries);
         }
     }
     (hard_state, log)
 }
 
-/// A replica: Whitewater's own node and its driver.
+/// A built-in Raft node and its driver.
 #[derive(Debug)]
 pub struct Server {
     node: Node<Command>,
-    desk: DriverState,
+    driver_state: DriverState,
     /// For each client, the log index of its last request that this node accepted as leader.
-    taken: Vec<Index>,
-    /// Whether the node must be told the time.
+    last_request_index: Vec<Index>,
+    /// Whether the node's clock must be set before each event.
     needs_time: bool,
-    /// Whether reads are answered without a log entry.
+    /// Whether reads use ReadIndex instead of the log.
     read_index: bool,
-    /// How long the node leads without a majority, if it promises to step down.
-    leads_unheard: Option<Nanos>,
-    /// The members that an administrator waits for.
-    wanted: Option<Membership>,
+    /// With CheckQuorum, the maximum time before a leader without a quorum steps down.
+    step_down_timeout: Option<Nanos>,
+    /// The target of the membership change in progress.
+    pending_membership: Option<Membership>,
     /// Whether the rules come from [`Whitewater::with_rules`], and so may read any state in any role.
     has_custom_rules: bool,
-    /// Finds the steps that a planted mistake changes, if the scenario asks for them.
-    truth: Option<Box<Truth>>,
+    /// Detects the steps that a planted bug affects, if the scenario enables this.
+    shadows: Option<Box<ShadowNodes>>,
 }
 
 impl Replica for Server {
@@ -223,99 +228,111 @@ impl Replica for Server {
         if self.needs_time {
             self.node.set_clock(effects.clock());
         }
-        if self.truth.is_some() {
-            self.look_for_mistakes(&event, effects);
+        if self.shadows.is_some() {
+            self.detect_bug_on_event(&event, effects);
         }
-        let driver = self.desk.driver;
+        let driver = self.driver_state.driver;
         match event {
             Event::Timer(timer) => self.timer(timer, effects),
             Event::DiskFailed if driver == Driver::IgnoresWriteErrors => {
-                self.desk.notes.failed = true;
-                effects.mistaken();
+                self.driver_state.bug_state.write_failed = true;
+                effects.mark_bug_triggered();
             }
             Event::DiskFailed => effects.halt(),
             Event::Durable(up_to) => {
-                let up_to = self.is_taken_for_durable(up_to);
-                self.node.durable(up_to, &mut Out { desk: &mut self.desk, effects });
+                let up_to = self.assumed_durable_index(up_to);
+                self.node.durable(up_to, &mut DriverSink { driver_state: &mut self.driver_state, effects });
             }
-            Event::Message { from, message } => self.receive(raft::NodeId(from.0), message.read(), effects),
-            Event::Request { command, read_only } => self.request(command, read_only, effects),
+            Event::Message { from, message } => {
+                self.receive(raft::NodeId(from.0), message.as_message(), effects)
+            }
+            Event::Request { command, read_only } => self.handle_request(command, read_only, effects),
         }
-        if self.wanted.is_some() {
-            self.tell_members(effects);
+        if self.pending_membership.is_some() {
+            self.report_membership_change(effects);
         }
-        self.desk.close(effects);
+        self.driver_state.finish_step(effects);
     }
 
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
-        // From now on the node has to know when to give up.
+        // The node needs a clock to time out the transfer.
         self.needs_time = true;
         self.node.set_clock(effects.clock());
-        let heir = raft::NodeId(to.0);
-        if self.truth.is_some() {
-            self.look_for_mistakes_in_transfer(heir, effects);
+        let target = raft::NodeId(to.0);
+        if self.shadows.is_some() {
+            self.detect_bug_on_transfer(target, effects);
         }
-        let Self { node, desk, .. } = self;
-        if !node.transfer(heir, &mut Out { desk, effects }) {
+        let Self { node, driver_state, .. } = self;
+        if !node.transfer(target, &mut DriverSink { driver_state, effects }) {
             effects.transferred(to, Transferred::Refused);
         }
-        self.desk.close(effects);
+        self.driver_state.finish_step(effects);
     }
 
-    fn change_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
+    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
         self.node.set_clock(effects.clock());
-        if self.truth.is_some() {
-            self.look_for_mistakes_in_change(wanted, effects);
+        if self.shadows.is_some() {
+            self.detect_bug_on_membership_change(target, effects);
         }
-        self.want_members(wanted, effects);
-        self.desk.close(effects);
+        self.propose_membership(target, effects);
+        self.driver_state.finish_step(effects);
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
-        if self.truth.is_some() {
-            self.look_for_mistakes_in_snapshot(effects);
+        if self.shadows.is_some() {
+            self.detect_bug_on_snapshot(effects);
         }
-        let Self { node, desk, .. } = self;
-        node.compact(&mut Out { desk, effects });
-        self.desk.close(effects);
+        let Self { node, driver_state, .. } = self;
+        node.compact(&mut DriverSink { driver_state, effects });
+        self.driver_state.finish_step(effects);
     }
 
     fn fingerprint(&self) -> Option<u64> {
-        let Self { node, desk, taken, wanted, needs_time, .. } = self;
-        let stale = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
-        Some(fingerprint(&(node, &desk.notes, desk.late, desk.unsynced, taken, wanted, needs_time, stale)))
+        let Self { node, driver_state, last_request_index, pending_membership, needs_time, .. } = self;
+        let role_state = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
+        Some(fingerprint(&(
+            node,
+            &driver_state.bug_state,
+            driver_state.delayed_hard_state,
+            driver_state.needs_sync,
+            last_request_index,
+            pending_membership,
+            needs_time,
+            role_state,
+        )))
     }
 
     fn fingerprint_of(message: &Wire) -> Option<u64> {
-        Some(fingerprint(&(&message.head, &message.entries)))
+        Some(fingerprint(&(&message.header, &message.entries)))
     }
 
     fn describe(message: &Wire) -> MessageInfo {
-        wire::brief(&message.read())
+        wire::message_info(&message.as_message())
     }
 
     fn entries(message: &Wire) -> Option<Vec<Entry>> {
-        matches!(message.head.body, Body::AppendEntries { .. }).then(|| message.entries())
+        matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.entries())
     }
 }
 
 impl Server {
-    /// The index up to which the driver treats the log as durable, after a sync up to `up_to` is done.
-    fn is_taken_for_durable(&self, up_to: Index) -> Index {
-        let covers_all = self.desk.driver == Driver::SyncCoversLaterWrites;
-        if covers_all { self.desk.notes.last_written } else { up_to }
+    /// The index that the driver treats as durable once an fsync up to `up_to` has completed.
+    fn assumed_durable_index(&self, up_to: Index) -> Index {
+        let covers_all = self.driver_state.driver == Driver::SyncCoversLaterWrites;
+        if covers_all { self.driver_state.bug_state.last_written } else { up_to }
     }
 
-    /// Passes a timer to the node. [`Driver::SameTimeout`] uses the interval timer for elections too, so the node's
-    /// role decides which one has run out.
+    /// Passes a timeout to the node. [`Driver::SameTimeout`] also uses the interval timer for elections,
+    /// so the node's role determines which timeout it is.
     fn timer(&mut self, timer: Timer, effects: &mut Effects<'_, Self>) {
-        let Self { node, desk, .. } = self;
-        let waits = desk.driver == Driver::SameTimeout && node.role() != raft::Role::Leader;
-        let out = &mut Out { desk, effects };
+        let Self { node, driver_state, .. } = self;
+        let is_election_timer =
+            driver_state.driver == Driver::SameTimeout && node.role() != raft::Role::Leader;
+        let sink = &mut DriverSink { driver_state, effects };
         match timer {
-            Timer::Election => node.election_timeout(out),
-            Timer::Interval if waits => node.election_timeout(out),
-            Timer::Interval => node.heartbeat_timeout(out),
+            Timer::Election => node.election_timeout(sink),
+            Timer::Interval if is_election_timer => node.election_timeout(sink),
+            Timer::Interval => node.heartbeat_timeout(sink),
         }
     }
 
@@ -325,85 +342,88 @@ impl Server {
         message: Message<'_, Command>,
         effects: &mut Effects<'_, Self>,
     ) {
-        let Self { node, desk, .. } = self;
+        let Self { node, driver_state, .. } = self;
         if matches!(message.body, Body::AppendEntriesReply(_)) && message.term == node.current_term() {
-            desk.answered(from, effects);
+            driver_state.record_reply(from, effects);
         }
-        let message = if desk.driver == Driver::Honest {
+        let message = if driver_state.driver == Driver::Honest {
             message
-        } else if let Some(message) = desk.lets_in((from, message), node.current_term(), effects) {
+        } else if let Some(message) =
+            driver_state.filter_incoming((from, message), node.current_term(), effects)
+        {
             message
         } else {
             return;
         };
-        node.receive(from, message, &mut Out { desk, effects });
+        node.receive(from, message, &mut DriverSink { driver_state, effects });
     }
 
-    fn request(&mut self, command: Command, read_only: bool, effects: &mut Effects<'_, Self>) {
-        if read_only && self.answers_by_itself(effects.clock()) {
-            effects.mistaken();
+    fn handle_request(&mut self, command: Command, read_only: bool, effects: &mut Effects<'_, Self>) {
+        if read_only && self.serves_read_locally(effects.clock()) {
+            effects.mark_bug_triggered();
             return effects.answer(command);
         }
         let is_read = read_only && self.read_index;
-        if !is_read && self.is_under_way(command) {
+        if !is_read && self.is_pending(command) {
             return;
         }
-        let Self { node, desk, taken, .. } = self;
-        let out = &mut Out { desk, effects };
+        let Self { node, driver_state, last_request_index, .. } = self;
+        let sink = &mut DriverSink { driver_state, effects };
         let outcome = match is_read {
-            true => node.read(command.word(), out).map(|()| None),
-            false => node.request(command, out).map(Some),
+            true => node.read(command.word(), sink).map(|()| None),
+            false => node.request(command, sink).map(Some),
         };
         match outcome {
             Ok(None) => {}
             Ok(Some(index)) => {
                 let client = command.client() as usize;
-                taken.resize(taken.len().max(client + 1), 0);
-                taken[client] = index;
-                if desk.driver == Driver::AnswersBeforeCommit && !read_only {
-                    effects.mistaken();
+                last_request_index.resize(last_request_index.len().max(client + 1), 0);
+                last_request_index[client] = index;
+                if driver_state.driver == Driver::AnswersBeforeCommit && !read_only {
+                    effects.mark_bug_triggered();
                     effects.reply(command, index);
                 }
             }
             Err(Refused::NotLeader { hint }) => {
-                let itself = Some(node.state().id).filter(|_| desk.driver == Driver::RedirectsToItself);
-                if itself.is_some() {
-                    effects.mistaken();
+                let self_hint =
+                    Some(node.state().id).filter(|_| driver_state.driver == Driver::RedirectsToItself);
+                if self_hint.is_some() {
+                    effects.mark_bug_triggered();
                 }
-                let hint = itself.or(hint).map(|node| NodeId(node.0));
+                let hint = self_hint.or(hint).map(|node| NodeId(node.0));
                 effects.refuse(command, NotLeader { hint });
             }
         }
     }
 
-    /// Returns true if this leader has the command in its log in the current term, and has not committed it yet. The
-    /// client gets its answer when that happens, so a retry need not be written again; that would only make a slow
-    /// cluster slower.
-    fn is_under_way(&self, command: Command) -> bool {
-        let Self { node, taken, .. } = self;
-        let index = taken.get(command.client() as usize).copied().unwrap_or(0);
+    /// Returns true if this leader has appended the command in the current term but not yet committed
+    /// it. The client gets its reply on commit, so a retry need not be appended again, which would only
+    /// add load to a slow cluster.
+    fn is_pending(&self, command: Command) -> bool {
+        let Self { node, last_request_index, .. } = self;
+        let index = last_request_index.get(command.client() as usize).copied().unwrap_or(0);
         let entry = node.log().get(index).filter(|_| index > node.commit_index());
         node.role() == raft::Role::Leader
             && entry.is_some_and(|entry| entry.term == node.current_term() && entry.command == Some(command))
     }
 
-    /// Returns true if the driver answers this read without the log. The correct driver never does.
-    fn answers_by_itself(&self, now: Nanos) -> bool {
-        let leads = self.node.role() == raft::Role::Leader;
-        let driver = self.desk.driver;
+    /// Returns true if the driver serves reads from local state. The correct driver never does.
+    fn serves_read_locally(&self, now: Nanos) -> bool {
+        let is_leader = self.node.role() == raft::Role::Leader;
+        let driver = self.driver_state.driver;
         driver == Driver::ReadsFromFollowers
-            || leads && driver == Driver::ReadsLocally
-            || leads && driver == Driver::TrustsItsLease && self.has_lease(now)
+            || is_leader && driver == Driver::ReadsLocally
+            || is_leader && driver == Driver::TrustsItsLease && self.has_lease(now)
     }
 
-    /// Returns true if the leader has committed an entry of its term, and a majority has answered it within the lease.
-    /// The lease is longer than an election takes.
+    /// Returns true if the leader has committed an entry in its term and a majority has replied within
+    /// the lease period. The bug is that this period is longer than an election.
     fn has_lease(&self, now: Nanos) -> bool {
-        let Self { node, desk, .. } = self;
-        let since = now.saturating_sub(LEASE * desk.heartbeat);
-        let others = desk.notes.heard_since(since);
-        let settled = node.log().term_at(node.commit_index()) == Some(node.current_term());
-        settled && others + 1 >= majority(node.state().voters.len())
+        let Self { node, driver_state, .. } = self;
+        let since = now.saturating_sub(LEASE_HEARTBEATS * driver_state.heartbeat);
+        let replied = driver_state.bug_state.count_replied_since(since);
+        let committed_in_term = node.log().term_at(node.commit_index()) == Some(node.current_term());
+        committed_in_term && replied + 1 >= majority(node.state().voters.len())
     }
 }
 
@@ -451,7 +471,7 @@ impl Observe for Server {
     }
 
     fn leads_unheard(&self) -> Option<Nanos> {
-        self.leads_unheard
+        self.step_down_timeout
     }
 
     fn has_strict_lease(&self) -> bool {
@@ -459,6 +479,6 @@ impl Observe for Server {
     }
 
     fn membership(&self) -> Option<Membership> {
-        self.desk.has_administrator().then(|| members::shown(&self.node.state().members))
+        self.driver_state.has_dynamic_membership().then(|| members::to_membership(&self.node.state().members))
     }
 }

@@ -1,15 +1,15 @@
-//! The node's two tables of rules, which the driver always replaces together.
+//! The node's two rule tables, which the driver always replaces together.
 
 use whitewater_check::types::Command;
 use whitewater_raft::{FeatureRules, Node, Rules};
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Tables {
+pub(super) struct RuleTables {
     pub(super) core: Rules<Command>,
     pub(super) features: FeatureRules<Command>,
 }
 
-impl Tables {
+impl RuleTables {
     pub(super) const CORRECT: Self = Self { core: Rules::PAPER, features: FeatureRules::THESIS };
 
     pub(super) fn install(&self, node: &mut Node<Command>) {

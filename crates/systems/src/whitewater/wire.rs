@@ -1,7 +1,7 @@
-//! The messages of Whitewater's own node, in the form in which the world transports them.
+//! The built-in Raft's messages in the form that the simulated network carries.
 //!
-//! The node's messages borrow their entries from the sender's log. The world needs messages that own their entries;
-//! their memory is reused.
+//! The node's messages borrow their entries from the sender's log. The simulator needs messages that
+//! own their entries, and reuses their allocations.
 
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry};
@@ -11,14 +11,14 @@ use whitewater_raft::types as raft;
 /// A message with its own copy of the entries.
 #[derive(Debug)]
 pub struct Wire {
-    pub(super) head: Message<'static, Command>,
+    pub(super) header: Message<'static, Command>,
     pub(super) entries: Vec<raft::Entry<Command>>,
 }
 
 impl Default for Wire {
     fn default() -> Self {
         Self {
-            head: Message { term: 0, body: Body::RequestVoteReply { granted: false } },
+            header: Message { term: 0, body: Body::RequestVoteReply { granted: false } },
             entries: Vec::new(),
         }
     }
@@ -26,11 +26,11 @@ impl Default for Wire {
 
 impl Clone for Wire {
     fn clone(&self) -> Self {
-        Self { head: self.head, entries: self.entries.clone() }
+        Self { header: self.header, entries: self.entries.clone() }
     }
 
     fn clone_from(&mut self, other: &Self) {
-        self.head = other.head;
+        self.header = other.header;
         self.entries.clone_from(&other.entries);
     }
 }
@@ -38,22 +38,22 @@ impl Clone for Wire {
 impl Wire {
     /// Copies the content of `message`.
     #[inline]
-    pub(super) fn write(&mut self, message: &Message<'_, Command>) {
+    pub(super) fn copy_from(&mut self, message: &Message<'_, Command>) {
         self.entries.clear();
-        self.head.term = message.term;
+        self.header.term = message.term;
         match message.body {
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit } => {
                 self.entries.extend(entries.iter().copied());
-                self.head.body =
+                self.header.body =
                     Body::AppendEntries { prev_log_index, prev_log_term, entries: &[], leader_commit };
             }
-            Body::AppendEntriesReply(verdict) => self.head.body = Body::AppendEntriesReply(verdict),
+            Body::AppendEntriesReply(verdict) => self.header.body = Body::AppendEntriesReply(verdict),
             Body::RequestVote { last_log_index, last_log_term } => {
-                self.head.body = Body::RequestVote { last_log_index, last_log_term };
+                self.header.body = Body::RequestVote { last_log_index, last_log_term };
             }
-            Body::RequestVoteReply { granted } => self.head.body = Body::RequestVoteReply { granted },
-            Body::InstallSnapshot(snapshot) => self.head.body = Body::InstallSnapshot(snapshot),
-            Body::Extension(extension) => self.head.body = Body::Extension(extension),
+            Body::RequestVoteReply { granted } => self.header.body = Body::RequestVoteReply { granted },
+            Body::InstallSnapshot(snapshot) => self.header.body = Body::InstallSnapshot(snapshot),
+            Body::Extension(extension) => self.header.body = Body::Extension(extension),
         }
     }
 
@@ -63,77 +63,80 @@ impl Wire {
     }
 
     /// Replaces the term of each entry by the term of the message.
-    pub(super) fn restamp(&mut self) {
-        self.entries.iter_mut().for_each(|entry| entry.term = self.head.term);
+    pub(super) fn overwrite_entry_terms(&mut self) {
+        self.entries.iter_mut().for_each(|entry| entry.term = self.header.term);
     }
 
-    /// The message as the node reads it.
-    pub(super) fn read(&self) -> Message<'_, Command> {
-        match self.head.body {
+    /// Borrows the contents as a message for the node.
+    pub(super) fn as_message(&self) -> Message<'_, Command> {
+        match self.header.body {
             Body::AppendEntries { prev_log_index, prev_log_term, leader_commit, .. } => {
                 let entries = &self.entries;
                 let body = Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit };
-                Message { term: self.head.term, body }
+                Message { term: self.header.term, body }
             }
             Body::RequestVote { .. }
             | Body::RequestVoteReply { .. }
             | Body::InstallSnapshot(_)
             | Body::AppendEntriesReply(_)
-            | Body::Extension(_) => self.head,
+            | Body::Extension(_) => self.header,
         }
     }
 }
 
-/// The content of a message, for the checks.
+/// Summarizes a message for the checkers.
 #[inline(always)]
-pub(super) fn brief<C>(message: &Message<'_, C>) -> MessageInfo {
-    let brief = MessageInfo { term: message.term, ..MessageInfo::default() };
+pub(super) fn message_info<C>(message: &Message<'_, C>) -> MessageInfo {
+    let base = MessageInfo { term: message.term, ..MessageInfo::default() };
     match message.body {
-        Body::RequestVote { .. } => MessageInfo { kind: Kind::RequestVote, ..brief },
+        Body::RequestVote { .. } => MessageInfo { kind: Kind::RequestVote, ..base },
         Body::RequestVoteReply { granted } => {
-            MessageInfo { kind: Kind::RequestVoteReply, granted: Some(granted), ..brief }
+            MessageInfo { kind: Kind::RequestVoteReply, granted: Some(granted), ..base }
         }
         Body::AppendEntries { prev_log_index, leader_commit, entries, .. } => MessageInfo {
             kind: Kind::AppendEntries,
             commit_index: Some(leader_commit),
             prev_log_index,
             entries: entries.len() as u32,
-            ..brief
+            ..base
         },
         Body::InstallSnapshot(snapshot) => {
-            MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: snapshot.last_index, ..brief }
+            MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: snapshot.last_index, ..base }
         }
         Body::AppendEntriesReply(Verdict::Accepted { match_index }) => MessageInfo {
             kind: Kind::AppendEntriesReply,
             granted: Some(true),
             acknowledged: Some(match_index),
-            ..brief
+            ..base
         },
         Body::AppendEntriesReply(Verdict::Rejected { prev_log_index, .. }) => {
-            MessageInfo { kind: Kind::AppendEntriesReply, granted: Some(false), prev_log_index, ..brief }
+            MessageInfo { kind: Kind::AppendEntriesReply, granted: Some(false), prev_log_index, ..base }
         }
-        Body::Extension(Extension::Piece { snapshot, piece, .. }) => MessageInfo {
+        Body::Extension(Extension::Piece { snapshot, piece: chunk, .. }) => MessageInfo {
             kind: Kind::InstallSnapshot,
             prev_log_index: snapshot.last_index,
-            entries: piece + 1,
-            ..brief
+            entries: chunk + 1,
+            ..base
         },
-        Body::Extension(extension @ Extension::PieceReply { last_index, arrived }) => {
-            MessageInfo { kind: kind(extension), prev_log_index: last_index, entries: arrived, ..brief }
-        }
+        Body::Extension(extension @ Extension::PieceReply { last_index, arrived }) => MessageInfo {
+            kind: extension_kind(extension),
+            prev_log_index: last_index,
+            entries: arrived,
+            ..base
+        },
         Body::Extension(extension) => {
-            MessageInfo { kind: kind(extension), granted: granted(extension), ..brief }
+            MessageInfo { kind: extension_kind(extension), granted: pre_vote_granted(extension), ..base }
         }
     }
 }
 
-fn granted(extension: Extension) -> Option<bool> {
+fn pre_vote_granted(extension: Extension) -> Option<bool> {
     if let Extension::PreVoteReply { granted, .. } = extension { Some(granted) } else { None }
 }
 
-/// The kind of a message that the paper does not have. A RequestVote in a transfer is a RequestVote for the checks.
+/// The kind of a message that is not in the paper. A TransferVote counts as a RequestVote.
 #[cold]
-fn kind(extension: Extension) -> Kind {
+fn extension_kind(extension: Extension) -> Kind {
     let name = match extension {
         Extension::TransferVote { .. } => return Kind::RequestVote,
         Extension::PreVote { .. } => "PreVote",

@@ -1,4 +1,4 @@
-//! omnipaxos 0.2.4: a server that has promised a higher ballot than the leader's is locked out.
+//! omnipaxos 0.2.4: a node that has promised a higher ballot than the leader's is locked out.
 
 use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::storage::{Entry, NoSnapshot, StopSign, Storage, StorageOp, StorageResult};
@@ -9,30 +9,31 @@ use std::path::Path;
 use std::rc::Rc;
 use whitewater_scenario::plan::SystemConfig;
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::{Keep, What};
-use whitewater_sim::verdict::{Settling, Verdict};
+use whitewater_sim::trace::{Keep, RecordKind};
+use whitewater_sim::verdict::{RecoveryOutcome, Verdict};
 
-/// How many seeds of the small campaign are run.
+/// Number of seeds to run from the `small` campaign.
 const SEEDS: u64 = 300;
 
 /// The leader and the lagging nodes that a liveness failure names.
-fn leader_and_laggards(text: &str) -> Option<(u8, Vec<u8>)> {
-    let node = |name: &str| name.strip_prefix('n')?.parse::<u8>().ok()?.checked_sub(1);
+fn parse_leader_and_lagging_nodes(text: &str) -> Option<(u8, Vec<u8>)> {
+    let parse_node = |name: &str| name.strip_prefix('n')?.parse::<u8>().ok()?.checked_sub(1);
     let (leader, rest) = text.split_once(": leader ")?.1.split_once(' ')?;
     let rest = rest.strip_prefix("completes new requests but ").or(rest.strip_prefix("is idle but "))?;
-    let laggards = rest.split_once(" did not catch up")?.0.trim_matches(['{', '}']);
-    Some((node(leader)?, laggards.split(", ").map(node).collect::<Option<_>>()?))
+    let lagging = rest.split_once(" did not catch up")?.0.trim_matches(['{', '}']);
+    Some((parse_node(leader)?, lagging.split(", ").map(parse_node).collect::<Option<_>>()?))
 }
 
-/// The ballot that a node has promised at the end, as a term.
-fn promise(verdict: &Verdict, node: u8) -> u32 {
-    let written = verdict.trace.iter().filter(|record| record.node.0 == node && record.what == What::Wrote);
-    written.map(|record| record.term).max().unwrap_or(0)
+/// The highest ballot that a node has promised by the end of the run, encoded as a term.
+fn final_promise(verdict: &Verdict, node: u8) -> u32 {
+    let writes =
+        verdict.trace.iter().filter(|record| record.node.0 == node && record.what == RecordKind::Wrote);
+    writes.map(|record| record.term).max().unwrap_or(0)
 }
 
-/// On links that keep order nothing is violated but progress, and every run that stalls has this one reason.
+/// On ordered links only liveness is violated, and every stall has this same cause.
 #[test]
-fn whoever_does_not_catch_up_has_promised_a_higher_ballot_than_the_leaders() {
+fn lagging_node_has_promised_a_higher_ballot_than_the_leader() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/campaign/small.json");
     let campaign = crate::load(&path);
     let (mut runner, mut stalled) = (crate::runner("omnipaxos"), 0);
@@ -42,41 +43,42 @@ fn whoever_does_not_catch_up_has_promised_a_higher_ballot_than_the_leaders() {
         plan.network = plan.network.in_order();
         let settings = Settings { keep: Keep::All, ..Settings::default() };
         let verdict = runner.run(plan, &settings).expect("it is asked for nothing special");
-        assert_eq!(verdict.found().next(), None, "seed {seed}");
-        if verdict.settling != Settling::Stalled {
+        assert_eq!(verdict.violations().next(), None, "seed {seed}");
+        if verdict.settling != RecoveryOutcome::Stalled {
             continue;
         }
         stalled += 1;
         let text = &verdict.stalled.as_ref().expect("it says why").facts[0].text;
-        let (leader, laggards) = leader_and_laggards(text).unwrap_or_else(|| panic!("seed {seed}: {text}"));
-        for node in laggards {
-            assert!(promise(&verdict, node) > promise(&verdict, leader), "seed {seed}: {text}");
+        let (leader, lagging) =
+            parse_leader_and_lagging_nodes(text).unwrap_or_else(|| panic!("seed {seed}: {text}"));
+        for node in lagging {
+            assert!(final_promise(&verdict, node) > final_promise(&verdict, leader), "seed {seed}: {text}");
         }
     }
     assert!(stalled > 0, "no run has shown it");
 }
 
 #[derive(Clone, Debug)]
-struct Word;
+struct EmptyEntry;
 
-impl Entry for Word {
+impl Entry for EmptyEntry {
     type Snapshot = NoSnapshot;
 }
 
 #[derive(Default)]
-struct State {
-    log: Vec<Word>,
+struct DiskState {
+    log: Vec<EmptyEntry>,
     promise: Option<Ballot>,
     accepted: Option<Ballot>,
     decided: usize,
 }
 
-/// A disk that outlives its server.
+/// In-memory storage that survives a restart of its node.
 #[derive(Clone, Default)]
-struct Disk(Rc<RefCell<State>>);
+struct Disk(Rc<RefCell<DiskState>>);
 
-impl Storage<Word> for Disk {
-    fn write_atomically(&mut self, operations: Vec<StorageOp<Word>>) -> StorageResult<()> {
+impl Storage<EmptyEntry> for Disk {
+    fn write_atomically(&mut self, operations: Vec<StorageOp<EmptyEntry>>) -> StorageResult<()> {
         let state = &mut *self.0.borrow_mut();
         for operation in operations {
             match operation {
@@ -98,15 +100,15 @@ impl Storage<Word> for Disk {
         Ok(())
     }
 
-    fn append_entry(&mut self, entry: Word) -> StorageResult<()> {
+    fn append_entry(&mut self, entry: EmptyEntry) -> StorageResult<()> {
         self.write_atomically(vec![StorageOp::AppendEntry(entry)])
     }
 
-    fn append_entries(&mut self, entries: Vec<Word>) -> StorageResult<()> {
+    fn append_entries(&mut self, entries: Vec<EmptyEntry>) -> StorageResult<()> {
         self.write_atomically(vec![StorageOp::AppendEntries(entries)])
     }
 
-    fn append_on_prefix(&mut self, from: usize, entries: Vec<Word>) -> StorageResult<()> {
+    fn append_on_prefix(&mut self, from: usize, entries: Vec<EmptyEntry>) -> StorageResult<()> {
         self.write_atomically(vec![StorageOp::AppendOnPrefix(from, entries)])
     }
 
@@ -130,7 +132,7 @@ impl Storage<Word> for Disk {
         Ok(self.0.borrow().accepted)
     }
 
-    fn get_entries(&self, from: usize, to: usize) -> StorageResult<Vec<Word>> {
+    fn get_entries(&self, from: usize, to: usize) -> StorageResult<Vec<EmptyEntry>> {
         Ok(self.0.borrow().log.get(from..to).unwrap_or_default().to_vec())
     }
 
@@ -138,7 +140,7 @@ impl Storage<Word> for Disk {
         Ok(self.0.borrow().log.len())
     }
 
-    fn get_suffix(&self, from: usize) -> StorageResult<Vec<Word>> {
+    fn get_suffix(&self, from: usize) -> StorageResult<Vec<EmptyEntry>> {
         Ok(self.0.borrow().log.get(from..).unwrap_or_default().to_vec())
     }
 
@@ -175,7 +177,7 @@ impl Storage<Word> for Disk {
     }
 }
 
-fn start(pid: u64, disk: &Disk) -> OmniPaxos<Word, Disk> {
+fn start(pid: u64, disk: &Disk) -> OmniPaxos<EmptyEntry, Disk> {
     let cluster_config = ClusterConfig { configuration_id: 1, nodes: vec![1, 2, 3], flexible_quorum: None };
     let server_config = ServerConfig {
         pid,
@@ -186,8 +188,8 @@ fn start(pid: u64, disk: &Disk) -> OmniPaxos<Word, Disk> {
     OmniPaxosConfig { cluster_config, server_config }.build(disk.clone()).expect("the configuration is valid")
 }
 
-/// Delivers all messages at once and in order, until nobody has anything to say.
-fn deliver(servers: &mut [OmniPaxos<Word, Disk>]) {
+/// Delivers messages immediately and in order until none are left.
+fn deliver_all(servers: &mut [OmniPaxos<EmptyEntry, Disk>]) {
     loop {
         let mut messages = Vec::new();
         servers.iter_mut().for_each(|server| server.take_outgoing_messages(&mut messages));
@@ -201,10 +203,10 @@ fn deliver(servers: &mut [OmniPaxos<Word, Disk>]) {
 }
 
 #[test]
-fn a_server_that_was_alone_for_a_moment_never_hears_of_an_entry_again() {
+fn briefly_isolated_node_never_catches_up_after_restart() {
     let disks = [Disk::default(), Disk::default(), Disk::default()];
     let mut servers = [1, 2, 3].map(|pid| start(pid, &disks[pid as usize - 1]));
-    // Server 3 starts a moment earlier. Nobody has answered when its first round ends. It crashes and starts again.
+    // Node 3 starts early and gets no replies in its first election round. It then restarts.
     (0..5).for_each(|_| servers[2].tick());
     servers[2] = start(3, &disks[2]);
     for (server, peer) in [(0, 3), (1, 3), (2, 1), (2, 2)] {
@@ -212,9 +214,9 @@ fn a_server_that_was_alone_for_a_moment_never_hears_of_an_entry_again() {
     }
     for tick in 0..10_000 {
         servers.iter_mut().for_each(OmniPaxos::tick);
-        deliver(&mut servers);
+        deliver_all(&mut servers);
         if tick % 100 == 99 {
-            servers[1].append(Word).expect("the cluster does not change");
+            servers[1].append(EmptyEntry).expect("the cluster does not change");
         }
     }
     assert!(servers[0].get_decided_idx() > 90 && servers[1].get_decided_idx() > 90);

@@ -1,4 +1,4 @@
-//! raft-consensus 0.4.0: what its consensus module does with single messages.
+//! Bugs in raft-consensus 0.4.0, reproduced by sending single messages to its consensus module.
 
 use raft_consensus::consensus::Consensus;
 use raft_consensus::handler::CollectHandler;
@@ -17,7 +17,7 @@ struct Server {
 }
 
 impl Server {
-    /// Server 1 of 3, started in term 1 with this many entries of term 1.
+    /// Node 1 of 3, started in term 1 with `count` entries from term 1.
     fn with_entries(count: u64) -> Self {
         let mut log = MemLog::new();
         log.set_current_term(Term(1)).expect("it is in memory");
@@ -28,54 +28,59 @@ impl Server {
         Self { raft: raft.expect("the log can be read"), handler: CollectHandler::new(), applied }
     }
 
-    /// Handles a message of server 2. Returns the answer.
-    fn hear(&mut self, message: impl Into<PeerMessage>) -> Option<PeerMessage> {
+    /// Delivers a message from node 2 and returns the reply.
+    fn receive(&mut self, message: impl Into<PeerMessage>) -> Option<PeerMessage> {
         self.handler.clear();
         self.raft.apply_peer_message(&mut self.handler, ServerId(2), message.into()).expect("it is valid");
         self.handler.peer_messages.get(&ServerId(2))?.first().cloned()
     }
 }
 
-fn call(term: u64, prev: u64, entries: usize, leader_commit: u64) -> AppendEntriesRequest {
+fn append_entries(
+    term: u64,
+    prev_log_index: u64,
+    entry_count: usize,
+    leader_commit: u64,
+) -> AppendEntriesRequest {
     AppendEntriesRequest {
         term: Term(term),
-        prev_log_index: LogIndex(prev),
-        prev_log_term: Term(u64::from(prev > 0)),
+        prev_log_index: LogIndex(prev_log_index),
+        prev_log_term: Term(u64::from(prev_log_index > 0)),
         leader_commit: LogIndex(leader_commit),
-        entries: vec![Entry::new(Term(1), b"x".to_vec()); entries],
+        entries: vec![Entry::new(Term(1), b"x".to_vec()); entry_count],
     }
 }
 
-fn success(term: u64, index: u64) -> PeerMessage {
+fn success_reply(term: u64, index: u64) -> PeerMessage {
     AppendEntriesResponse::Success(Term(term), LogIndex(index)).into()
 }
 
 #[test]
-fn a_leader_commits_an_entry_of_an_earlier_term() {
+fn leader_commits_entry_from_earlier_term() {
     let mut server = Server::with_entries(1);
     server.raft.apply_timeout(&mut server.handler, ConsensusTimeout::Election).expect("it can stand");
-    server.hear(RequestVoteResponse::Granted(Term(2)));
+    server.receive(RequestVoteResponse::Granted(Term(2)));
     assert!(server.applied.try_recv().is_err());
-    server.hear(AppendEntriesResponse::Success(Term(2), LogIndex(1)));
+    server.receive(AppendEntriesResponse::Success(Term(2), LogIndex(1)));
     assert!(server.applied.try_recv().is_ok(), "it has committed the entry of term 1 in term 2");
 }
 
 #[test]
-fn a_heartbeat_does_not_tell_a_follower_what_is_committed() {
+fn heartbeat_does_not_advance_follower_commit_index() {
     let mut server = Server::with_entries(0);
-    server.hear(call(1, 0, 1, 0));
-    assert_eq!(server.hear(call(1, 1, 0, 1)), Some(success(1, 1)));
+    server.receive(append_entries(1, 0, 1, 0));
+    assert_eq!(server.receive(append_entries(1, 1, 0, 1)), Some(success_reply(1, 1)));
     assert!(server.applied.try_recv().is_err(), "the entry is committed, and it was not applied");
 }
 
 #[test]
-fn a_follower_acknowledges_entries_that_nobody_compared() {
+fn follower_acknowledges_unverified_entries() {
     let mut server = Server::with_entries(3);
-    assert_eq!(server.hear(call(2, 0, 0, 0)), Some(success(2, 3)));
+    assert_eq!(server.receive(append_entries(2, 0, 0, 0)), Some(success_reply(2, 3)));
 }
 
 #[test]
-fn after_a_restart_an_old_message_deletes_what_came_after_it() {
+fn stale_append_entries_truncates_log_after_restart() {
     let mut server = Server::with_entries(3);
-    assert_eq!(server.hear(call(1, 0, 1, 0)), Some(success(1, 1)), "two entries are gone");
+    assert_eq!(server.receive(append_entries(1, 0, 1, 0)), Some(success_reply(1, 1)), "two entries are gone");
 }

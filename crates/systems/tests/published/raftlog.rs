@@ -1,5 +1,5 @@
-//! Mistakes of raftlog 0.6.0, shown with the crate alone. One node gets the messages of a peer, as its `Io` permits
-//! them: late and out of order. A version of raftlog without a mistake fails its test.
+//! Bugs in raftlog 0.6.0, reproduced with the crate alone. One node receives a peer's messages late
+//! and out of order, which its `Io` contract permits. Each test fails once its bug is fixed.
 
 use futures::future::{Empty, FutureResult, empty, ok};
 use futures::{Async, Stream};
@@ -12,18 +12,18 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-/// The term of the leader. It has stored the term before it.
+/// The leader's term. It starts with the previous term on disk.
 const TERM: u64 = 6;
 
 type Inbox = Rc<RefCell<VecDeque<Message>>>;
 
-/// The log in memory, and the messages that the test sends.
-struct Peers {
+/// An `Io` with an in-memory log and an inbox that the test fills.
+struct TestIo {
     inbox: Inbox,
     log: Vec<LogEntry>,
 }
 
-impl Io for Peers {
+impl Io for TestIo {
     type SaveBallot = FutureResult<(), Error>;
     type LoadBallot = FutureResult<Option<Ballot>, Error>;
     type SaveLog = FutureResult<(), Error>;
@@ -67,43 +67,43 @@ impl Io for Peers {
     }
 }
 
-/// The leader of the nodes a, b and c.
+/// Node a, the leader of the cluster {a, b, c}.
 struct Leader {
-    raft: ReplicatedLog<Peers>,
+    raft: ReplicatedLog<TestIo>,
     inbox: Inbox,
 }
 
 impl Leader {
-    /// A node that b has just elected, and that had `log` before.
-    fn new(log: Vec<LogEntry>) -> Self {
+    /// Starts a node with `log` and elects it with b's vote.
+    fn newer(log: Vec<LogEntry>) -> Self {
         let inbox = Inbox::default();
-        let io = Peers { inbox: Rc::clone(&inbox), log };
+        let io = TestIo { inbox: Rc::clone(&inbox), log };
         let members = ["a", "b", "c"].into_iter().map(Into::into).collect();
         let raft = ReplicatedLog::new("a".into(), members, io, &MetricBuilder::without_registry());
         let mut leader = Self { raft: raft.expect("the names of the metrics are valid"), inbox };
-        leader.run().expect("it starts");
-        leader.get(RequestVoteReply { header: header(), voted: true }.into()).expect("it is elected");
+        leader.run_until_idle().expect("it starts");
+        leader.receive(RequestVoteReply { header: header(), voted: true }.into()).expect("it is elected");
         assert_eq!(leader.raft.local_node().role, Role::Leader);
         leader
     }
 
-    fn run(&mut self) -> Result<()> {
+    fn run_until_idle(&mut self) -> Result<()> {
         while let Async::Ready(_) = self.raft.poll()? {}
         Ok(())
     }
 
-    fn get(&mut self, message: Message) -> Result<()> {
+    fn receive(&mut self, message: Message) -> Result<()> {
         self.inbox.borrow_mut().push_back(message);
-        self.run()
+        self.run_until_idle()
     }
 
-    /// b says that its log has `len` entries, the last of this term.
-    fn answer(&mut self, len: u64, term: u64) -> Result<()> {
+    /// Delivers a reply from b that reports a log of `len` entries whose last term is `term`.
+    fn receive_append_reply(&mut self, len: u64, term: u64) -> Result<()> {
         let log_tail = LogPosition { prev_term: term.into(), index: len.into() };
-        self.get(AppendEntriesReply { header: header(), log_tail, busy: false }.into())
+        self.receive(AppendEntriesReply { header: header(), log_tail, busy: false }.into())
     }
 
-    fn committed(&self) -> u64 {
+    fn commit_index(&self) -> u64 {
         self.raft.local_history().committed_tail().index.as_u64()
     }
 }
@@ -113,42 +113,44 @@ fn header() -> MessageHeader {
     MessageHeader { sender: "b".into(), destination: "a".into(), seq_no, term: TERM.into() }
 }
 
-/// b had two entries of term 3 and has none any more. Its old answer comes late.
+/// b once had two entries from term 3 but has since dropped them. Its old reply arrives late.
 #[test]
-fn it_commits_what_only_the_leader_has() {
-    let mut leader = Leader::new(Vec::new());
+fn stale_reply_commits_entries_that_only_the_leader_has() {
+    let mut leader = Leader::newer(Vec::new());
     leader.raft.propose_command(vec![1]).expect("it leads");
-    leader.run().expect("it runs");
-    leader.answer(0, 0).expect("it runs");
-    assert_eq!(leader.committed(), 0);
-    leader.answer(2, 3).expect("it runs");
-    assert_eq!(leader.committed(), 2);
+    leader.run_until_idle().expect("it runs");
+    leader.receive_append_reply(0, 0).expect("it runs");
+    assert_eq!(leader.commit_index(), 0);
+    leader.receive_append_reply(2, 3).expect("it runs");
+    assert_eq!(leader.commit_index(), 2);
 }
 
-/// Two answers that b gave before it had the whole log come late.
+/// Two replies that b sent before it had the whole log arrive late.
 #[test]
-fn it_stops_when_old_answers_come_late() {
-    let mut leader = Leader::new(Vec::new());
+fn reordered_replies_cause_a_fatal_leader_error() {
+    let mut leader = Leader::newer(Vec::new());
     leader.raft.propose_command(vec![1]).expect("it leads");
-    leader.run().expect("it runs");
-    leader.answer(2, TERM).expect("it runs");
-    assert_eq!(leader.committed(), 2);
-    leader.answer(0, 0).expect("it runs");
-    assert!(leader.answer(1, TERM).is_err());
+    leader.run_until_idle().expect("it runs");
+    leader.receive_append_reply(2, TERM).expect("it runs");
+    assert_eq!(leader.commit_index(), 2);
+    leader.receive_append_reply(0, 0).expect("it runs");
+    assert!(leader.receive_append_reply(1, TERM).is_err());
 }
 
-/// §5.4.2: b has the entries of term 1, and nothing of the leader's own term.
+/// §5.4.2: b has the entries from term 1, but none from the leader's own term.
 #[test]
-fn it_commits_entries_of_an_earlier_term_by_counting() {
-    let mut leader = Leader::new(vec![LogEntry::Noop { term: 1.into() }, LogEntry::Noop { term: 1.into() }]);
-    leader.answer(2, 1).expect("it runs");
-    assert_eq!(leader.committed(), 2);
+fn leader_commits_earlier_term_entries_by_counting_replicas() {
+    let mut leader =
+        Leader::newer(vec![LogEntry::Noop { term: 1.into() }, LogEntry::Noop { term: 1.into() }]);
+    leader.receive_append_reply(2, 1).expect("it runs");
+    assert_eq!(leader.commit_index(), 2);
 }
 
-/// §5.4.1: of two logs, one is at least as new as the other. Voters of raftlog use this function.
+/// §5.4.1: of any two logs, one must be at least as up to date as the other. raftlog's voters use
+/// this function.
 #[test]
-fn neither_of_two_logs_is_newer() {
-    let long = LogPosition { prev_term: 1.into(), index: 3.into() };
-    let new = LogPosition { prev_term: 2.into(), index: 2.into() };
-    assert!(!new.is_newer_or_equal_than(long) && !long.is_newer_or_equal_than(new));
+fn up_to_date_check_is_not_a_total_order() {
+    let longer = LogPosition { prev_term: 1.into(), index: 3.into() };
+    let newer = LogPosition { prev_term: 2.into(), index: 2.into() };
+    assert!(!newer.is_newer_or_equal_than(longer) && !longer.is_newer_or_equal_than(newer));
 }

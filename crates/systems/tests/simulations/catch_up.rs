@@ -6,7 +6,7 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// Runs three nodes under load, without a settle phase. n3 must commit most of the 400 or so entries.
-fn under_load(options: &str, faults: &str) -> Verdict {
+fn run_under_load(options: &str, faults: &str) -> Verdict {
     let text = format!(
         r#"{{ "version": 1, "name": "catch-up", "about": "n3 falls behind.", "nodes": 3, "run_for": "4s",
             "settle": false, "beyond_raft": true, "system": {{ "whitewater": {{ {options} }} }},
@@ -20,8 +20,8 @@ fn under_load(options: &str, faults: &str) -> Verdict {
 }
 
 #[test]
-fn a_follower_catches_up_although_snapshots_are_taken_faster_than_they_are_sent() {
-    let verdict = under_load(
+fn follower_catches_up_when_snapshots_outpace_their_transfer() {
+    let verdict = run_under_load(
         r#""snapshot_every": 4, "snapshot_pieces": 6, "pre_vote": 1"#,
         r#"{ "at": "50ms", "do": { "crash": { "node": "n3" } }, "for": "500ms" },
            { "at": "50ms", "do": { "delay": { "kind": "install_snapshot", "takes": "90ms" } } }"#,
@@ -30,10 +30,10 @@ fn a_follower_catches_up_although_snapshots_are_taken_faster_than_they_are_sent(
 }
 
 #[test]
-fn a_wiped_follower_catches_up_only_with_the_option() {
+fn wiped_follower_catches_up_only_with_recover_wiped() {
     let wipe = r#"{ "at": "1s", "do": { "wipe": { "node": "n3" } } },
                   { "at": "1100ms", "do": { "restart": { "node": "n3" } } }"#;
-    assert_eq!(under_load("", wipe).unmet().count(), 1);
-    let verdict = under_load(r#""recover_wiped": 1"#, wipe);
-    assert_eq!((verdict.outcome(), verdict.found().next()), (Outcome::Held, None));
+    assert_eq!(run_under_load("", wipe).unmet().count(), 1);
+    let verdict = run_under_load(r#""recover_wiped": 1"#, wipe);
+    assert_eq!((verdict.outcome(), verdict.violations().next()), (Outcome::Held, None));
 }

@@ -4,7 +4,7 @@ use crate::runs::{load, run};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
-use whitewater_sim::verdict::{Outcome, Settling, Verdict};
+use whitewater_sim::verdict::{Outcome, RecoveryOutcome, Verdict};
 
 fn parse(text: &str) -> Plan {
     Scenario::parse("liveness.json", text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1)
@@ -17,46 +17,47 @@ fn run_with(fields: &str) -> Verdict {
     run(parse(&text), &Settings::default())
 }
 
-fn settling(system: &str, plan: &Plan) -> Settling {
-    run(Plan { system: plan.system.moved_to(system), ..plan.clone() }, &Settings::default()).settling
+fn settling_on(system: &str, plan: &Plan) -> RecoveryOutcome {
+    run(Plan { system: plan.system.for_system(system), ..plan.clone() }, &Settings::default()).settling
 }
 
 #[test]
 fn noraft_deadlocks_where_the_built_in_node_recovers() {
     let scenario = include_str!("../found/noraft-removed-leader.json");
-    let unrelated = r#""timeline": [{ "at": "0s", "do": { "crash": { "node": "n3" } }, "standing": true },"#;
+    let unrelated_crash =
+        r#""timeline": [{ "at": "0s", "do": { "crash": { "node": "n3" } }, "standing": true },"#;
     let with_fault =
-        scenario.replace(r#""nodes": 2"#, r#""nodes": 3"#).replace(r#""timeline": ["#, unrelated);
+        scenario.replace(r#""nodes": 2"#, r#""nodes": 3"#).replace(r#""timeline": ["#, unrelated_crash);
     for plan in [parse(scenario), parse(&with_fault), load("campaign/membership.json").plan(295)] {
-        assert_eq!(settling("noraft", &plan), Settling::Stalled);
-        assert_eq!(settling("whitewater", &plan), Settling::Settled);
+        assert_eq!(settling_on("noraft", &plan), RecoveryOutcome::Stalled);
+        assert_eq!(settling_on("whitewater", &plan), RecoveryOutcome::Settled);
     }
 }
 
 #[test]
-fn an_excuse_names_the_configurations_in_the_logs() {
-    for (system, snapshots) in [("whitewater", 0), ("whitewater", 1), ("noraft", 0), ("noraft", 1)] {
-        for (crash, needed) in
+fn excused_stall_names_the_configuration_without_a_quorum() {
+    for (system, snapshot_every) in [("whitewater", 0), ("whitewater", 1), ("noraft", 0), ("noraft", 1)] {
+        for (crash_time, expected_text) in
             [("0s", "joint voters {n1} -> {n1, n2}"), ("2s", "no quorum of voters {n1, n2} is")]
         {
             let verdict = run_with(&format!(
-                r#""system": {{ "{system}": {{ "members": 1, "snapshot_every": {snapshots} }} }},
+                r#""system": {{ "{system}": {{ "members": 1, "snapshot_every": {snapshot_every} }} }},
                 "timeline": [
                     {{ "at": "1s", "do": {{ "add": {{ "node": "n2" }} }} }},
-                    {{ "at": "{crash}", "do": {{ "crash": {{ "node": "n2" }} }}, "standing": true }}]"#
+                    {{ "at": "{crash_time}", "do": {{ "crash": {{ "node": "n2" }} }}, "standing": true }}]"#
             ));
-            let excuse = verdict.excuse().unwrap_or_default();
-            assert!(excuse.contains(needed) && excuse.ends_with(": n2 is down"), "{system}: {excuse}");
+            let excuse = verdict.liveness_skip_reason().unwrap_or_default();
+            assert!(excuse.contains(expected_text) && excuse.ends_with(": n2 is down"), "{system}: {excuse}");
         }
     }
 }
 
 #[test]
-fn requests_of_the_settle_phase_are_not_client_commits() {
-    for (least, outcome) in [(1, Outcome::Held), (2, Outcome::Unmet)] {
+fn settle_phase_requests_do_not_count_as_client_commits() {
+    for (min_commits, outcome) in [(1, Outcome::Held), (2, Outcome::Unmet)] {
         let verdict = run_with(&format!(
             r#""timeline": [{{ "at": "1s", "do": {{ "request": {{ "node": "leader" }} }} }}],
-            "expect": [{{ "committed_at_least": {least} }}]"#
+            "expect": [{{ "committed_at_least": {min_commits} }}]"#
         ));
         assert!(verdict.commits > 1);
         assert_eq!(verdict.outcome(), outcome);
@@ -64,7 +65,7 @@ fn requests_of_the_settle_phase_are_not_client_commits() {
 }
 
 #[test]
-fn an_outage_that_lasts_to_the_end_is_measured_without_a_settle_phase() {
+fn outage_until_end_of_run_is_measured_without_settle_phase() {
     let verdict = run_with(
         r#""settle": false, "clients": [{ "count": 1, "every": "20ms" }], "measure": ["unavailability"],
         "timeline": [{ "at": "2s", "do": { "crash": { "node": "all" } } }]"#,
@@ -73,7 +74,7 @@ fn an_outage_that_lasts_to_the_end_is_measured_without_a_settle_phase() {
 }
 
 #[test]
-fn correct_systems_do_not_stall_under_standing_interceptions() {
+fn correct_systems_do_not_stall_under_permanent_drops_or_delays() {
     for (fault, may_be_excused) in [
         (r#""drop": { "kind": "PreVote" }"#, false),
         (r#""drop": { "kind": "install_snapshot" }"#, false),
@@ -88,15 +89,16 @@ fn correct_systems_do_not_stall_under_standing_interceptions() {
                 r#""system": {{ "{system}": {{}} }}, "clients": [{{ "count": 1, "every": "100ms" }}],
                 "timeline": [{{ "at": "1s", "do": {{ {fault} }}, "standing": true }}]"#
             ));
-            let is_excused = may_be_excused && verdict.excuse().is_some_and(|why| why.contains("long delay"));
-            assert!(verdict.settling == Settling::Settled || is_excused, "{system}, {fault}");
+            let is_excused = may_be_excused
+                && verdict.liveness_skip_reason().is_some_and(|reason| reason.contains("long delay"));
+            assert!(verdict.settling == RecoveryOutcome::Settled || is_excused, "{system}, {fault}");
         }
     }
 }
 
 #[test]
 fn split_votes_on_a_slow_link_are_not_a_stall() {
-    let stalls = |limit: &str| {
+    let count_stalls = |limit: &str| {
         let text = format!(
             r#"{{ "version": 1, "name": "slow", "about": "Two distant voters.", "nodes": 2, "run_for": "1ms",
                 "election_timeout": ["150ms", "200ms"], {limit}
@@ -106,16 +108,16 @@ fn split_votes_on_a_slow_link_are_not_a_stall() {
         let outcomes = (1..=200).map(|seed| run(scenario.plan(seed), &Settings::default()).outcome());
         outcomes.filter(|outcome| *outcome != Outcome::Held).count()
     };
-    assert!(stalls(r#""settle_within": "4s","#) > 0, "20 election timeouts are sometimes too few");
-    assert_eq!(stalls(""), 0);
+    assert!(count_stalls(r#""settle_within": "4s","#) > 0, "20 election timeouts are sometimes too few");
+    assert_eq!(count_stalls(""), 0);
 }
 
 #[test]
-fn a_candidate_has_time_to_overtake_a_voter_with_an_old_configuration() {
+fn settle_limit_lets_candidate_overtake_voter_with_old_config() {
     let plan = load("campaign/combined.json").plan(35_727);
-    let hurried = Plan { settle_within: Some(80 * plan.timing.election_timeout_max), ..plan.clone() };
-    assert_eq!(run(hurried, &Settings::default()).settling, Settling::Stalled);
-    assert_eq!(run(plan, &Settings::default()).settling, Settling::Settled);
+    let short_limit = Plan { settle_within: Some(80 * plan.timing.election_timeout_max), ..plan.clone() };
+    assert_eq!(run(short_limit, &Settings::default()).settling, RecoveryOutcome::Stalled);
+    assert_eq!(run(plan, &Settings::default()).settling, RecoveryOutcome::Settled);
 }
 
 #[test]

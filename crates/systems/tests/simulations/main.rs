@@ -1,17 +1,17 @@
-//! Whole runs of the systems that come with whitewater.
+//! End-to-end simulations of the built-in systems.
 
 #![expect(clippy::disallowed_methods, reason = "these tests read the scenarios of the repository")]
 
 mod catch_up;
 mod chaos;
 mod figure_16;
-mod finds;
 mod leadership;
 mod liveness;
-mod noraft_alone;
+mod noraft_deadlock;
+mod observer;
+mod regressions;
+mod rule_mutations;
 mod runs;
-mod scene;
-mod stories;
 mod thesis;
 mod variants;
 mod zoo;

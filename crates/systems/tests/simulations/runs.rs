@@ -1,5 +1,4 @@
-//! Whole runs: every scenario of the repository on every system, the digests that seeds stand for, and the
-//! bugs that must be caught.
+//! End-to-end runs: every scenario on every system, golden digests, and bugs that must be caught.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,29 +7,34 @@ use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Plan, SystemConfig};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::{Keep, What};
+use whitewater_sim::trace::{Keep, RecordKind};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::SYSTEMS;
 
-fn root() -> PathBuf {
+fn scenarios_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios")
 }
 
 pub(crate) fn load(name: &str) -> Scenario {
-    let text = fs::read_to_string(root().join(name)).expect("the scenario can be read");
-    Scenario::parse(name, &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]))
+    let text = fs::read_to_string(scenarios_dir().join(name)).expect("the scenario can be read");
+    Scenario::parse(name, &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
-/// Every scenario of the repository, by its path.
-fn all() -> Vec<String> {
+/// The relative paths of all scenarios in the repository.
+fn scenario_paths() -> Vec<String> {
     let mut names = Vec::new();
-    for folder in
-        fs::read_dir(root()).expect("there are scenarios").flatten().filter(|entry| entry.path().is_dir())
+    for folder in fs::read_dir(scenarios_dir())
+        .expect("there are scenarios")
+        .flatten()
+        .filter(|entry| entry.path().is_dir())
     {
         for file in fs::read_dir(folder.path()).expect("the folder can be read").flatten() {
-            let name = |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned());
+            let file_name =
+                |path: &Path| path.file_name().map(|file_name| file_name.to_string_lossy().into_owned());
             names.extend(
-                name(&folder.path()).zip(name(&file.path())).map(|(folder, file)| format!("{folder}/{file}")),
+                file_name(&folder.path())
+                    .zip(file_name(&file.path()))
+                    .map(|(folder, file)| format!("{folder}/{file}")),
             );
         }
     }
@@ -39,49 +43,51 @@ fn all() -> Vec<String> {
 }
 
 pub(crate) fn run(plan: Plan, settings: &Settings) -> Verdict {
-    let listed = SYSTEMS.iter().find(|listed| listed.name == plan.system.name).expect("the system is listed");
-    (listed.runner)().run(plan, settings).expect("the system has what the plan asks for")
+    let entry = SYSTEMS.iter().find(|entry| entry.name == plan.system.name).expect("the system is listed");
+    (entry.runner)().run(plan, settings).expect("the system has what the plan asks for")
 }
 
-fn on(system: &str, mut plan: Plan) -> Plan {
+fn on_system(system: &str, mut plan: Plan) -> Plan {
     if plan.system.name != system {
-        plan.system = SystemConfig { bug: None, ..plan.system.moved_to(system) };
+        plan.system = SystemConfig { bug: None, ..plan.system.for_system(system) };
     }
     plan
 }
 
 #[test]
-fn every_scenario_holds_on_every_system() {
-    let names = all();
+fn every_scenario_passes_on_every_system() {
+    let names = scenario_paths();
     assert!(names.len() >= 6, "{names:?}");
     for name in &names {
         let scenario = load(name);
-        let own_seed = match scenario.seeds() {
+        let scenario_seed = match scenario.seeds() {
             Seeds::Fixed(seed) | Seeds::Free(Some(seed)) => seed,
             Seeds::Free(None) => 1,
         };
         for system in SYSTEMS {
-            let plan = scenario.plan(own_seed);
-            let its_own = plan.counts_messages() || plan.expects_snapshots() || plan.system.bug.is_some();
-            if its_own && plan.system.name != system.name {
+            let plan = scenario.plan(scenario_seed);
+            let is_system_specific =
+                plan.selects_nth_message() || plan.expects_snapshots() || plan.system.bug.is_some();
+            if is_system_specific && plan.system.name != system.name {
                 continue;
             }
-            // It makes voters of three new nodes in one change. The service API rejects that: they must be learners first.
+            // This scenario adds three new voters in one change. The service API rejects that,
+            // because they must be learners first.
             if (system.name, name.as_str()) == ("whitewater-service", "membership/old-majority-lost.json") {
                 continue;
             }
-            let plan = on(system.name, plan);
-            if plan.system.name != scenario.plan(own_seed).system.name
+            let plan = on_system(system.name, plan);
+            if plan.system.name != scenario.plan(scenario_seed).system.name
                 && (system.runner)().refusal(&plan).is_some()
             {
                 continue;
             }
             let verdict = run(plan, &Settings::default());
-            let bad = (verdict.found().next(), &verdict.expected);
-            assert_eq!(verdict.outcome(), Outcome::Held, "{name} on {}: {bad:#?}", system.name);
+            let details = (verdict.violations().next(), &verdict.expected);
+            assert_eq!(verdict.outcome(), Outcome::Held, "{name} on {}: {details:#?}", system.name);
             assert!(
-                verdict.expected.iter().all(|one| one.held || one.over_seeds),
-                "{name} on {}: {bad:#?}",
+                verdict.expected.iter().all(|expectation| expectation.held || expectation.over_seeds),
+                "{name} on {}: {details:#?}",
                 system.name
             );
         }
@@ -89,14 +95,14 @@ fn every_scenario_holds_on_every_system() {
 }
 
 #[test]
-fn both_systems_stay_upright_on_many_seeds_and_none_of_them_is_idle() {
+fn every_system_passes_default_campaign_with_activity() {
     let scenario = load("campaign/default.json");
     for system in SYSTEMS {
         let mut markers = Markers::default();
         for seed in 1..=60 {
-            let verdict = run(on(system.name, scenario.plan(seed)), &Settings::default());
-            let bad = (verdict.found().next(), &verdict.expected);
-            assert_eq!(verdict.outcome(), Outcome::Held, "seed {seed} on {}: {bad:#?}", system.name);
+            let verdict = run(on_system(system.name, scenario.plan(seed)), &Settings::default());
+            let details = (verdict.violations().next(), &verdict.expected);
+            assert_eq!(verdict.outcome(), Outcome::Held, "seed {seed} on {}: {details:#?}", system.name);
             markers.merge(&verdict.markers);
         }
         for marker in
@@ -107,18 +113,18 @@ fn both_systems_stay_upright_on_many_seeds_and_none_of_them_is_idle() {
     }
 }
 
-/// Logs of a few entries, so that snapshots are taken and sent all the time.
+/// Logs are compacted after a few entries, so snapshots are taken and sent constantly.
 #[test]
-fn every_system_that_takes_snapshots_stays_upright_when_it_does_little_else() {
+fn every_system_passes_with_frequent_snapshots() {
     let scenario = load("campaign/snapshots.json");
     for system in SYSTEMS {
         let mut markers = Markers::default();
         for seed in 1..=100 {
-            let mut plan = on(system.name, scenario.plan(seed));
+            let mut plan = on_system(system.name, scenario.plan(seed));
             plan.system.options = [("snapshot_every".to_owned(), 1 + seed % 10)].into();
             let verdict = run(plan, &Settings::default());
-            let bad = (verdict.found().next(), &verdict.expected);
-            assert_eq!(verdict.outcome(), Outcome::Held, "seed {seed} on {}: {bad:#?}", system.name);
+            let details = (verdict.violations().next(), &verdict.expected);
+            assert_eq!(verdict.outcome(), Outcome::Held, "seed {seed} on {}: {details:#?}", system.name);
             markers.merge(&verdict.markers);
         }
         for marker in [Marker::SnapshotTaken, Marker::SnapshotInstalled] {
@@ -127,9 +133,9 @@ fn every_system_that_takes_snapshots_stays_upright_when_it_does_little_else() {
     }
 }
 
-/// What seeds stand for. A change here voids every capsule and every seed that anybody has noted down, so it
-/// needs a reason in its commit. Run in debug and release, these are the same.
-const GOLDEN: [(&str, &str, u64, u64); 13] = [
+/// The expected digest for each scenario, system and seed, in both debug and release builds. A change
+/// here invalidates every saved capsule and seed, so its commit must give a reason.
+const GOLDEN_DIGESTS: [(&str, &str, u64, u64); 13] = [
     ("partition/split-brain.json", "whitewater", 42, 0xc6d2_2673_c689_2077),
     ("partition/split-brain.json", "noraft", 42, 0x2d88_2b62_1a3e_113d),
     ("campaign/default.json", "whitewater", 0, 0xa966_d7a2_1892_7569),
@@ -146,42 +152,44 @@ const GOLDEN: [(&str, &str, u64, u64); 13] = [
 ];
 
 #[test]
-fn a_seed_means_the_same_for_ever() {
+fn digests_match_golden_values() {
     let digest =
-        |(file, system, seed, _)| run(on(system, load(file).plan(seed)), &Settings::default()).digest;
-    let digests: Vec<String> = GOLDEN.iter().map(|&golden| format!("0x{:016x}", digest(golden))).collect();
-    let golden: Vec<String> = GOLDEN.iter().map(|golden| format!("0x{:016x}", golden.3)).collect();
+        |(file, system, seed, _)| run(on_system(system, load(file).plan(seed)), &Settings::default()).digest;
+    let digests: Vec<String> =
+        GOLDEN_DIGESTS.iter().map(|&golden| format!("0x{:016x}", digest(golden))).collect();
+    let golden: Vec<String> = GOLDEN_DIGESTS.iter().map(|golden| format!("0x{:016x}", golden.3)).collect();
     assert_eq!(digests, golden);
 }
 
 #[test]
-fn the_digest_does_not_depend_on_who_watches() {
+fn digest_is_independent_of_checks_and_tracing() {
     let plan = || load("campaign/default.json").plan(12);
-    let watched = run(plan(), &Settings { keep: Keep::All, ladder: true, ..Settings::default() });
-    let alone = run(plan(), &Settings { checks: false, keep: Keep::Nothing, ..Settings::default() });
-    assert_eq!((watched.digest, watched.steps), (alone.digest, alone.steps));
+    let traced = run(plan(), &Settings { keep: Keep::All, ladder: true, ..Settings::default() });
+    let unchecked = run(plan(), &Settings { checks: false, keep: Keep::Nothing, ..Settings::default() });
+    assert_eq!((traced.digest, traced.steps), (unchecked.digest, unchecked.steps));
     assert!(
-        watched.ladder.len() as u32 <= watched.steps
-            && watched.trace.len() > 10_000
-            && alone.trace.is_empty()
+        traced.ladder.len() as u32 <= traced.steps
+            && traced.trace.len() > 10_000
+            && unchecked.trace.is_empty()
     );
-    assert_ne!(watched.digest, run(load("campaign/default.json").plan(13), &Settings::default()).digest);
+    assert_ne!(traced.digest, run(load("campaign/default.json").plan(13), &Settings::default()).digest);
 }
 
 #[test]
-fn a_world_used_again_runs_as_a_new_one_does() {
+fn reused_runner_gives_same_digest_as_fresh_runner() {
     let scenario = load("campaign/default.json");
-    let mut used = (SYSTEMS[0].runner)();
+    let mut reused_runner = (SYSTEMS[0].runner)();
     for seed in [3, 9, 4, 3] {
-        let again =
-            used.run(scenario.plan(seed), &Settings::default()).expect("the system has what is asked for");
-        assert_eq!(again.digest, run(scenario.plan(seed), &Settings::default()).digest, "seed {seed}");
+        let verdict = reused_runner
+            .run(scenario.plan(seed), &Settings::default())
+            .expect("the system has what is asked for");
+        assert_eq!(verdict.digest, run(scenario.plan(seed), &Settings::default()).digest, "seed {seed}");
     }
 }
 
-/// What users suffer from must show where users see it, within 200 seeds of the small campaign.
+/// Each bug must cause its violation within 200 seeds of the `small` campaign.
 #[test]
-fn dishonest_drivers_are_caught_by_what_they_do_to_clients() {
+fn driver_bugs_violate_expected_property_within_200_seeds() {
     let scenario = load("campaign/small.json");
     for (bug, property) in [
         ("forgets-log", Property::AcknowledgedMeansKept),
@@ -194,14 +202,14 @@ fn dishonest_drivers_are_caught_by_what_they_do_to_clients() {
         let catches = |seed| {
             let mut plan = scenario.plan(seed);
             plan.system.bug = Some(bug.into());
-            run(plan, &Settings::default()).found().any(|finding| finding.property == property)
+            run(plan, &Settings::default()).violations().any(|finding| finding.property == property)
         };
         assert!((1..=200).any(catches), "{bug} is not caught by {property}");
     }
 }
 
 #[test]
-fn a_bug_that_ends_a_run_leaves_two_facts_that_contradict_each_other() {
+fn violation_reports_two_conflicting_facts_in_step_order() {
     let mut plan = load("campaign/small.json").plan(2);
     plan.system.bug = Some("votes-twice".into());
     let verdict = run(plan, &Settings::default());
@@ -211,39 +219,45 @@ fn a_bug_that_ends_a_run_leaves_two_facts_that_contradict_each_other() {
 }
 
 #[test]
-fn what_a_system_lacks_is_refused_by_name() {
-    let plan = |system: &str, option: Option<&str>, bug: Option<&str>| {
-        let mut plan = on(system, load("election/first-leader.json").plan(1));
+fn unsupported_option_or_bug_is_rejected_by_name() {
+    let error_for = |system: &str, option: Option<&str>, bug: Option<&str>| {
+        let mut plan = on_system(system, load("election/first-leader.json").plan(1));
         plan.system.options = option.map(|name| (name.to_owned(), 1)).into_iter().collect();
         plan.system.bug = bug.map(str::to_owned);
-        let listed = SYSTEMS.iter().find(|listed| listed.name == system).expect("listed");
-        (listed.runner)().run(plan, &Settings::default()).expect_err("it has no such thing").0
+        let entry = SYSTEMS.iter().find(|entry| entry.name == system).expect("listed");
+        (entry.runner)().run(plan, &Settings::default()).expect_err("it has no such thing").0
     };
-    assert!(plan("noraft", None, Some("forgets-vote")).contains("no bug `forgets-vote`"));
-    assert!(plan("noraft", Some("entries_per_append"), None).contains("no option `entries_per_append`"));
-    assert!(plan("whitewater", None, Some("forgets-all")).contains("no bug `forgets-all`"));
-    assert!(plan("whitewater", Some("speed"), None).contains("no option `speed`"));
+    assert!(error_for("noraft", None, Some("forgets-vote")).contains("no bug `forgets-vote`"));
+    assert!(error_for("noraft", Some("entries_per_append"), None).contains("no option `entries_per_append`"));
+    assert!(error_for("whitewater", None, Some("forgets-all")).contains("no bug `forgets-all`"));
+    assert!(error_for("whitewater", Some("speed"), None).contains("no option `speed`"));
 }
 
-/// A client that asks again for what the leader has yet to commit is answered when that is done, and nothing more is
-/// written. What is done it may ask for again because it has not heard so.
+/// A retry of an uncommitted request writes nothing and gets its reply on commit. A retry after the
+/// commit is appended again, because the client may have missed the reply.
 #[test]
-fn a_request_that_is_under_way_is_not_written_again() {
-    let asks = |after, what| {
-        let request = format!(r#"{{ "request": {{ "node": "leader", "client": 1, "what": {what} }} }}"#);
-        format!(r#"{{ "when": "leader elected", "after": "{after}ms", "do": {request} }}"#)
+fn retry_of_uncommitted_request_is_not_appended_again() {
+    let request_after = |delay_ms, operation| {
+        let request = format!(r#"{{ "request": {{ "node": "leader", "client": 1, "what": {operation} }} }}"#);
+        format!(r#"{{ "when": "leader elected", "after": "{delay_ms}ms", "do": {request} }}"#)
     };
-    let timeline =
-        [asks(50, r#"{ "put": 0 }"#), asks(2, r#""again""#), asks(2, r#""again""#), asks(50, r#""again""#)];
+    let timeline = [
+        request_after(50, r#"{ "put": 0 }"#),
+        request_after(2, r#""again""#),
+        request_after(2, r#""again""#),
+        request_after(50, r#""again""#),
+    ];
     let text = format!(
         r#"{{ "version": 1, "name": "again", "about": "Who asks again.", "nodes": 3, "run_for": "2s",
             "network": {{ "latency": "5ms" }}, "disk": {{ "sync": "1ms" }}, "timeline": [{}] }}"#,
         timeline.join(", ")
     );
-    let scenario = Scenario::parse("again", &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]));
+    let scenario = Scenario::parse("again", &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
     let verdict = run(scenario.plan(1), &Settings { keep: Keep::All, ..Settings::default() });
-    let of_step = |step, what| verdict.trace.iter().any(|record| (record.step, record.what) == (step, what));
-    let asked = verdict.trace.iter().filter(|record| record.what == What::Requested).take(timeline.len());
-    let written: Vec<bool> = asked.map(|record| of_step(record.step, What::Wrote)).collect();
+    let step_has_record =
+        |step, kind| verdict.trace.iter().any(|record| (record.step, record.what) == (step, kind));
+    let requests =
+        verdict.trace.iter().filter(|record| record.what == RecordKind::Requested).take(timeline.len());
+    let written: Vec<bool> = requests.map(|record| step_has_record(record.step, RecordKind::Wrote)).collect();
     assert_eq!(written, [true, false, false, true]);
 }

@@ -1,7 +1,7 @@
-//! Every planted bug is caught by what is named for it, on a seed that is known to catch it; and the correct node
-//! is not, on the same seeds.
+//! Every planted bug violates its listed properties on a pinned seed, and the correct node passes the
+//! same seeds.
 //!
-//! How many seeds that takes in a campaign is for `whitewater zoo` to say. Here each bug gets one run.
+//! Each bug gets one run here. `whitewater zoo` measures how many seeds a campaign needs to find it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,21 +11,21 @@ use whitewater_scenario::plan::Expect;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::Keep;
-use whitewater_sim::verdict::{Settling, Verdict};
+use whitewater_sim::verdict::{RecoveryOutcome, Verdict};
 use whitewater_systems::bugs::{BUGS, Bug, campaigns, find};
 use whitewater_systems::whitewater::Whitewater;
 
-/// What shows a bug.
+/// How a bug shows up in a run's verdict.
 #[derive(Clone, Copy, Debug)]
-enum Sign {
-    /// The outcome that it leads to.
-    Outcome(Property),
-    /// The rule that it breaks on the way there.
-    Early(Property),
+enum Symptom {
+    /// A violation of this safety property.
+    Safety(Property),
+    /// A violation of this protocol invariant.
+    Invariant(Property),
     /// A run that stalls although progress was possible.
     Stall,
-    /// An expectation that is not met, by how its wording begins.
-    Delay(&'static str),
+    /// An unmet expectation whose description starts with this prefix.
+    UnmetBound(&'static str),
 }
 
 use Property::{
@@ -35,277 +35,306 @@ use Property::{
     PersistBeforeSend, PreVoteByTheRule, PreVoteChangesNothing, StateMachineSafety, StaysWithLeader,
     StepsDownInTime, TermsGoUp, TransferByTheRule,
 };
-use Sign::{Delay, Early, Outcome, Stall};
+use Symptom::{Invariant, Safety, Stall, UnmetBound};
 
-/// For each bug a seed of the campaign that hunts for it, and what shows there.
-const PINS: &[(&str, u64, &[Sign])] = &[
-    ("accepts-torn-record", 8, &[Outcome(LogMatching)]),
-    ("acknowledges-log-end", 34, &[Outcome(LeaderCompleteness), Early(CommitDurability)]),
-    ("acknowledges-snapshot-before-sync", 1, &[Early(PersistBeforeSend)]),
-    ("answers-before-commit", 1, &[Outcome(Linearizability), Early(LogOrder)]),
-    ("appends-blindly", 2, &[Outcome(LogMatching)]),
-    ("applies-log-at-start", 1, &[Outcome(StateMachineSafety)]),
-    ("applies-retry-twice", 2, &[Outcome(ExactlyOnce)]),
+/// For each bug, a seed of its campaign that catches it, and the symptoms on that seed.
+const PINNED_SEEDS: &[(&str, u64, &[Symptom])] = &[
+    ("accepts-torn-record", 8, &[Safety(LogMatching)]),
+    ("acknowledges-log-end", 34, &[Safety(LeaderCompleteness), Invariant(CommitDurability)]),
+    ("acknowledges-snapshot-before-sync", 1, &[Invariant(PersistBeforeSend)]),
+    ("answers-before-commit", 1, &[Safety(Linearizability), Invariant(LogOrder)]),
+    ("appends-blindly", 2, &[Safety(LogMatching)]),
+    ("applies-log-at-start", 1, &[Safety(StateMachineSafety)]),
+    ("applies-retry-twice", 2, &[Safety(ExactlyOnce)]),
     ("candidate-ignores-leader", 1, &[Stall]),
     ("candidate-waits-for-ever", 45, &[Stall]),
-    ("change-done-before-commit", 1, &[Outcome(AcknowledgedMeansKept)]),
-    ("changes-before-its-first-commit", 442, &[Outcome(LeaderCompleteness), Early(ChangeAfterOwnCommit)]),
-    ("changes-twice-at-once", 1, &[Early(OneChangeAtATime)]),
-    ("clears-vote-on-step-down", 51, &[Outcome(ElectionSafety), Early(OneVoteATerm)]),
-    ("commit-goes-back", 1, &[Early(Monotonicity)]),
-    ("commits-older-term", 185, &[Outcome(LeaderCompleteness), Early(CommittedByTheRule)]),
-    ("commits-past-new-entries", 23, &[Outcome(StateMachineSafety), Early(CommitDurability)]),
-    ("compacts-before-snapshot", 1, &[Outcome(StateMachineSafety)]),
-    ("compares-indexes-by-two-bytes", 137, &[Outcome(LeaderCompleteness)]),
-    ("compares-terms-by-a-byte", 8, &[Outcome(LeaderCompleteness)]),
-    ("confirms-alone", 1, &[Outcome(Linearizability), Early(FreshReads)]),
-    ("confirms-anybody", 397, &[Outcome(Linearizability)]),
-    ("counts-both-halves-together", 12, &[Early(ElectedByAQuorum)]),
-    ("counts-duplicate-votes", 265, &[Outcome(ElectionSafety), Early(ElectedByAQuorum)]),
-    ("counts-entries-in-a-byte", 19, &[Outcome(LeaderCompleteness)]),
-    ("counts-learners", 78, &[Outcome(AcknowledgedMeansKept)]),
-    ("counts-new-voters-only", 12, &[Early(ElectedByAQuorum)]),
-    ("counts-old-acknowledgements", 141, &[Outcome(LeaderCompleteness), Early(CommitDurability)]),
-    ("counts-refusals", 1, &[Outcome(ElectionSafety), Early(ElectedByAQuorum)]),
-    ("counts-seven-copies-at-most", 1186, &[Outcome(LeaderCompleteness)]),
-    ("counts-seven-voters-at-most", 42, &[Outcome(ElectionSafety)]),
-    ("counts-stale-votes", 50, &[Outcome(ElectionSafety), Early(ElectedByAQuorum)]),
-    ("counts-unsynced-self", 31, &[Outcome(AcknowledgedMeansKept), Early(CommitDurability)]),
-    ("cuts-tail-apart", 22, &[Outcome(LogMatching)]),
-    ("forgets-lease-at-restart", 32, &[Early(FreshReads), Early(StaysWithLeader)]),
-    ("forgets-log", 36, &[Outcome(AcknowledgedMeansKept), Early(PersistBeforeSend), Early(CommitDurability)]),
-    ("forgets-sessions-with-the-leader", 2, &[Outcome(ExactlyOnce)]),
-    ("forgets-snapshot-term", 40, &[Outcome(LeaderCompleteness)]),
-    ("forgets-vote", 152, &[Outcome(ElectionSafety), Early(PersistBeforeSend), Early(OneVoteATerm)]),
+    ("change-done-before-commit", 1, &[Safety(AcknowledgedMeansKept)]),
+    ("changes-before-its-first-commit", 442, &[Safety(LeaderCompleteness), Invariant(ChangeAfterOwnCommit)]),
+    ("changes-twice-at-once", 1, &[Invariant(OneChangeAtATime)]),
+    ("clears-vote-on-step-down", 51, &[Safety(ElectionSafety), Invariant(OneVoteATerm)]),
+    ("commit-goes-back", 1, &[Invariant(Monotonicity)]),
+    ("commits-older-term", 185, &[Safety(LeaderCompleteness), Invariant(CommittedByTheRule)]),
+    ("commits-past-new-entries", 23, &[Safety(StateMachineSafety), Invariant(CommitDurability)]),
+    ("compacts-before-snapshot", 1, &[Safety(StateMachineSafety)]),
+    ("compares-indexes-by-two-bytes", 137, &[Safety(LeaderCompleteness)]),
+    ("compares-terms-by-a-byte", 8, &[Safety(LeaderCompleteness)]),
+    ("confirms-alone", 1, &[Safety(Linearizability), Invariant(FreshReads)]),
+    ("confirms-anybody", 397, &[Safety(Linearizability)]),
+    ("counts-both-halves-together", 12, &[Invariant(ElectedByAQuorum)]),
+    ("counts-duplicate-votes", 265, &[Safety(ElectionSafety), Invariant(ElectedByAQuorum)]),
+    ("counts-entries-in-a-byte", 19, &[Safety(LeaderCompleteness)]),
+    ("counts-learners", 78, &[Safety(AcknowledgedMeansKept)]),
+    ("counts-new-voters-only", 12, &[Invariant(ElectedByAQuorum)]),
+    ("counts-old-acknowledgements", 141, &[Safety(LeaderCompleteness), Invariant(CommitDurability)]),
+    ("counts-refusals", 1, &[Safety(ElectionSafety), Invariant(ElectedByAQuorum)]),
+    ("counts-seven-copies-at-most", 1186, &[Safety(LeaderCompleteness)]),
+    ("counts-seven-voters-at-most", 42, &[Safety(ElectionSafety)]),
+    ("counts-stale-votes", 50, &[Safety(ElectionSafety), Invariant(ElectedByAQuorum)]),
+    ("counts-unsynced-self", 31, &[Safety(AcknowledgedMeansKept), Invariant(CommitDurability)]),
+    ("cuts-tail-apart", 22, &[Safety(LogMatching)]),
+    ("forgets-lease-at-restart", 32, &[Invariant(FreshReads), Invariant(StaysWithLeader)]),
+    (
+        "forgets-log",
+        36,
+        &[Safety(AcknowledgedMeansKept), Invariant(PersistBeforeSend), Invariant(CommitDurability)],
+    ),
+    ("forgets-sessions-with-the-leader", 2, &[Safety(ExactlyOnce)]),
+    ("forgets-snapshot-term", 40, &[Safety(LeaderCompleteness)]),
+    ("forgets-vote", 152, &[Safety(ElectionSafety), Invariant(PersistBeforeSend), Invariant(OneVoteATerm)]),
     ("gives-up-on-followers", 1, &[Stall]),
-    ("half-is-a-majority-of-copies", 1, &[Outcome(LeaderCompleteness), Early(CommitDurability)]),
-    ("half-is-a-majority-of-votes", 1, &[Outcome(ElectionSafety)]),
-    ("half-of-an-even-cluster-commits", 1, &[Early(CommitDurability)]),
-    ("half-of-an-even-cluster-elects", 1, &[Outcome(ElectionSafety), Early(ElectedByAQuorum)]),
-    ("half-of-an-even-cluster-is-enough", 9, &[Early(StepsDownInTime)]),
-    ("hands-over-before-the-answer+trusts-the-heir", 36, &[Outcome(LeaderCompleteness)]),
-    ("hands-over-to-a-laggard", 1, &[Early(TransferByTheRule)]),
-    ("hands-over-to-a-laggard+trusts-the-heir", 2, &[Outcome(LeaderCompleteness)]),
-    ("heartbeats-skip-the-check", 2, &[Outcome(StateMachineSafety), Early(CommitDurability)]),
+    ("half-is-a-majority-of-copies", 1, &[Safety(LeaderCompleteness), Invariant(CommitDurability)]),
+    ("half-is-a-majority-of-votes", 1, &[Safety(ElectionSafety)]),
+    ("half-of-an-even-cluster-commits", 1, &[Invariant(CommitDurability)]),
+    ("half-of-an-even-cluster-elects", 1, &[Safety(ElectionSafety), Invariant(ElectedByAQuorum)]),
+    ("half-of-an-even-cluster-is-enough", 9, &[Invariant(StepsDownInTime)]),
+    ("hands-over-before-the-answer+trusts-the-heir", 36, &[Safety(LeaderCompleteness)]),
+    ("hands-over-to-a-laggard", 1, &[Invariant(TransferByTheRule)]),
+    ("hands-over-to-a-laggard+trusts-the-heir", 2, &[Safety(LeaderCompleteness)]),
+    ("heartbeats-skip-the-check", 2, &[Safety(StateMachineSafety), Invariant(CommitDurability)]),
     ("heartbeats-too-slow", 1, &[Stall]),
-    ("heartbeats-truncate", 13, &[Outcome(LeaderCompleteness), Early(CommitDurability)]),
-    ("heeds-old-leaders", 21, &[Outcome(LeaderCompleteness), Early(CommitDurability)]),
-    ("heeds-old-orders-of-its-leader", 73, &[Outcome(LeaderCompleteness)]),
+    ("heartbeats-truncate", 13, &[Safety(LeaderCompleteness), Invariant(CommitDurability)]),
+    ("heeds-old-leaders", 21, &[Safety(LeaderCompleteness), Invariant(CommitDurability)]),
+    ("heeds-old-orders-of-its-leader", 73, &[Safety(LeaderCompleteness)]),
     ("ignores-higher-term-reply", 1, &[Stall]),
-    ("ignores-inherited-members", 3, &[Early(MembersFromLog)]),
+    ("ignores-inherited-members", 3, &[Invariant(MembersFromLog)]),
     (
         "ignores-write-errors",
         148,
-        &[Outcome(AcknowledgedMeansKept), Early(PersistBeforeSend), Early(CommitDurability)],
+        &[Safety(AcknowledgedMeansKept), Invariant(PersistBeforeSend), Invariant(CommitDurability)],
     ),
     ("inherited-joint-stays", 7, &[Stall]),
-    ("install-drops-tail", 193, &[Outcome(AcknowledgedMeansKept), Early(CommitDurability)]),
-    ("install-keeps-conflicting-tail", 16, &[Outcome(LogMatching)]),
+    ("install-drops-tail", 193, &[Safety(AcknowledgedMeansKept), Invariant(CommitDurability)]),
+    ("install-keeps-conflicting-tail", 16, &[Safety(LogMatching)]),
     (
         "installs-old-snapshot",
         89,
-        &[Outcome(AcknowledgedMeansKept), Early(Monotonicity), Early(CommitDurability)],
+        &[Safety(AcknowledgedMeansKept), Invariant(Monotonicity), Invariant(CommitDurability)],
     ),
-    ("keeps-conflicting-entries", 2, &[Outcome(StateMachineSafety), Early(CommitDurability)]),
-    ("keeps-conflicting-tail", 3, &[Outcome(LogMatching)]),
-    ("keeps-truncated-members", 4, &[Early(MembersFromLog)]),
-    ("keeps-vote-in-three-bits", 37, &[Outcome(ElectionSafety)]),
-    ("late-pre-vote-starts-election", 65, &[Early(PreVoteByTheRule)]),
-    ("leader-backs-up-its-own-log", 1, &[Outcome(LeaderAppendOnly)]),
-    ("leads-after-its-removal", 2, &[Early(OnlyVotersLead)]),
+    ("keeps-conflicting-entries", 2, &[Safety(StateMachineSafety), Invariant(CommitDurability)]),
+    ("keeps-conflicting-tail", 3, &[Safety(LogMatching)]),
+    ("keeps-truncated-members", 4, &[Invariant(MembersFromLog)]),
+    ("keeps-vote-in-three-bits", 37, &[Safety(ElectionSafety)]),
+    ("late-pre-vote-starts-election", 65, &[Invariant(PreVoteByTheRule)]),
+    ("leader-backs-up-its-own-log", 1, &[Safety(LeaderAppendOnly)]),
+    ("leads-after-its-removal", 2, &[Invariant(OnlyVotersLead)]),
     ("leads-on-in-its-term", 1, &[Stall]),
-    ("leads-without-a-majority", 1, &[Early(StepsDownInTime)]),
-    ("learners-confirm-reads", 3, &[Early(FreshReads)]),
-    ("lease-allows-for-one-clock", 243, &[Outcome(Linearizability)]),
-    ("lease-from-the-answer", 76, &[Outcome(Linearizability), Early(FreshReads)]),
-    ("lease-from-the-repeat", 186, &[Early(FreshReads)]),
-    ("lease-grows-with-drift", 52, &[Outcome(Linearizability)]),
-    ("lease-ignores-drift", 55, &[Early(FreshReads)]),
-    ("lease-outlives-transfer", 31, &[Outcome(Linearizability), Early(FreshReads)]),
-    ("lease-takes-percent-for-permille", 52, &[Outcome(Linearizability)]),
-    ("leaves-joint-early", 1, &[Early(OneChangeAtATime)]),
-    ("match-from-log-end", 8, &[Outcome(LeaderCompleteness), Early(CommitDurability)]),
-    ("misplaces-covered-entries", 1, &[Outcome(LogMatching)]),
-    ("mixes-snapshots", 1, &[Outcome(StateMachineSafety)]),
+    ("leads-without-a-majority", 1, &[Invariant(StepsDownInTime)]),
+    ("learners-confirm-reads", 3, &[Invariant(FreshReads)]),
+    ("lease-allows-for-one-clock", 243, &[Safety(Linearizability)]),
+    ("lease-from-the-answer", 76, &[Safety(Linearizability), Invariant(FreshReads)]),
+    ("lease-from-the-repeat", 186, &[Invariant(FreshReads)]),
+    ("lease-grows-with-drift", 52, &[Safety(Linearizability)]),
+    ("lease-ignores-drift", 55, &[Invariant(FreshReads)]),
+    ("lease-outlives-transfer", 31, &[Safety(Linearizability), Invariant(FreshReads)]),
+    ("lease-takes-percent-for-permille", 52, &[Safety(Linearizability)]),
+    ("leaves-joint-early", 1, &[Invariant(OneChangeAtATime)]),
+    ("match-from-log-end", 8, &[Safety(LeaderCompleteness), Invariant(CommitDurability)]),
+    ("misplaces-covered-entries", 1, &[Safety(LogMatching)]),
+    ("mixes-snapshots", 1, &[Safety(StateMachineSafety)]),
     ("never-sends-a-piece-again", 16, &[Stall]),
-    ("never-stores-vote", 51, &[Outcome(ElectionSafety), Early(PersistBeforeSend), Early(OneVoteATerm)]),
-    ("next-index-sinks", 5, &[Early(Monotonicity)]),
+    (
+        "never-stores-vote",
+        51,
+        &[Safety(ElectionSafety), Invariant(PersistBeforeSend), Invariant(OneVoteATerm)],
+    ),
+    ("next-index-sinks", 5, &[Invariant(Monotonicity)]),
     ("next-index-stuck", 1, &[Stall]),
-    ("obeys-old-leaders", 7, &[Early(TransferByTheRule)]),
-    ("obeys-old-leaders+trusts-the-heir", 331, &[Outcome(LeaderCompleteness)]),
-    ("old-answers-confirm", 76, &[Outcome(Linearizability), Early(FreshReads)]),
-    ("pre-vote-resets-timer", 1, &[Early(PreVoteChangesNothing)]),
-    ("pre-votes-against-its-leader", 1, &[Early(PreVoteByTheRule)]),
-    ("pre-votes-for-any-log", 1, &[Early(PreVoteByTheRule)]),
-    ("pre-votes-for-any-log+trusts-pre-votes", 1, &[Outcome(LeaderCompleteness)]),
-    ("reads-before-its-first-commit", 2, &[Outcome(Linearizability), Early(FreshReads)]),
-    ("reads-from-followers", 8, &[Outcome(Linearizability), Early(LogOrder)]),
-    ("reads-locally", 51, &[Outcome(Linearizability), Early(LogOrder)]),
-    ("redirects-to-itself", 1, &[Delay("commit latency")]),
+    ("obeys-old-leaders", 7, &[Invariant(TransferByTheRule)]),
+    ("obeys-old-leaders+trusts-the-heir", 331, &[Safety(LeaderCompleteness)]),
+    ("old-answers-confirm", 76, &[Safety(Linearizability), Invariant(FreshReads)]),
+    ("pre-vote-resets-timer", 1, &[Invariant(PreVoteChangesNothing)]),
+    ("pre-votes-against-its-leader", 1, &[Invariant(PreVoteByTheRule)]),
+    ("pre-votes-for-any-log", 1, &[Invariant(PreVoteByTheRule)]),
+    ("pre-votes-for-any-log+trusts-pre-votes", 1, &[Safety(LeaderCompleteness)]),
+    ("reads-before-its-first-commit", 2, &[Safety(Linearizability), Invariant(FreshReads)]),
+    ("reads-from-followers", 8, &[Safety(Linearizability), Invariant(LogOrder)]),
+    ("reads-locally", 51, &[Safety(Linearizability), Invariant(LogOrder)]),
+    ("redirects-to-itself", 1, &[UnmetBound("commit latency")]),
     ("refused-pre-vote-teaches-no-term", 140, &[Stall]),
     ("refuses-shorter-newer-log", 62, &[Stall]),
-    ("removed-servers-stand", 2, &[Early(OnlyVotersLead)]),
-    ("resets-timer-on-any-rpc", 4, &[Delay("failover time p90")]),
-    ("restamps-entries", 65, &[Outcome(LogMatching), Early(CommitDurability)]),
-    ("restores-nothing-at-start", 1, &[Outcome(StateMachineSafety)]),
-    ("restores-only-its-own", 1, &[Outcome(StateMachineSafety)]),
-    ("resurrects-truncated", 16, &[Outcome(LogMatching)]),
-    ("same-timeout-for-all", 1, &[Delay("election time p50")]),
-    ("sends-newer-state", 12, &[Outcome(StateMachineSafety)]),
-    ("sessions-expire-by-the-clock", 1, &[Outcome(StateMachineSafety)]),
-    ("skips-previous-check", 1, &[Outcome(LogMatching)]),
-    ("skips-replay", 1, &[Outcome(StateMachineSafety)]),
-    ("snapshot-covers-unapplied", 1, &[Outcome(StateMachineSafety), Early(CommitDurability)]),
+    ("removed-servers-stand", 2, &[Invariant(OnlyVotersLead)]),
+    ("resets-timer-on-any-rpc", 4, &[UnmetBound("failover time p90")]),
+    ("restamps-entries", 65, &[Safety(LogMatching), Invariant(CommitDurability)]),
+    ("restores-nothing-at-start", 1, &[Safety(StateMachineSafety)]),
+    ("restores-only-its-own", 1, &[Safety(StateMachineSafety)]),
+    ("resurrects-truncated", 16, &[Safety(LogMatching)]),
+    ("same-timeout-for-all", 1, &[UnmetBound("election time p50")]),
+    ("sends-newer-state", 12, &[Safety(StateMachineSafety)]),
+    ("sessions-expire-by-the-clock", 1, &[Safety(StateMachineSafety)]),
+    ("skips-previous-check", 1, &[Safety(LogMatching)]),
+    ("skips-replay", 1, &[Safety(StateMachineSafety)]),
+    ("snapshot-covers-unapplied", 1, &[Safety(StateMachineSafety), Invariant(CommitDurability)]),
     ("snapshot-starts-over", 47, &[Stall]),
     ("snapshot-without-members", 1, &[Stall]),
-    ("snapshot-without-sessions", 9, &[Outcome(ExactlyOnce)]),
-    ("sync-covers-later-writes", 544, &[Outcome(AcknowledgedMeansKept), Early(CommitDurability)]),
-    ("takes-any-term", 26, &[Outcome(ElectionSafety), Early(TermsGoUp)]),
-    ("takes-as-many-as-it-sends", 3, &[Outcome(LeaderCompleteness)]),
+    ("snapshot-without-sessions", 9, &[Safety(ExactlyOnce)]),
+    ("sync-covers-later-writes", 544, &[Safety(AcknowledgedMeansKept), Invariant(CommitDurability)]),
+    ("takes-any-term", 26, &[Safety(ElectionSafety), Invariant(TermsGoUp)]),
+    ("takes-as-many-as-it-sends", 3, &[Safety(LeaderCompleteness)]),
     ("transfers-for-ever", 7, &[Stall]),
-    ("truncates-matching", 2, &[Outcome(AcknowledgedMeansKept), Early(CommitDurability)]),
-    ("trusts-its-lease", 289, &[Outcome(Linearizability), Early(LogOrder)]),
-    ("uses-members-when-applied", 295, &[Outcome(LeaderCompleteness)]),
-    ("votes-by-index-only", 36, &[Outcome(LeaderCompleteness)]),
-    ("votes-by-term-only", 10, &[Outcome(LeaderCompleteness)]),
-    ("votes-during-a-lease", 25, &[Early(FreshReads), Early(StaysWithLeader)]),
+    ("truncates-matching", 2, &[Safety(AcknowledgedMeansKept), Invariant(CommitDurability)]),
+    ("trusts-its-lease", 289, &[Safety(Linearizability), Invariant(LogOrder)]),
+    ("uses-members-when-applied", 295, &[Safety(LeaderCompleteness)]),
+    ("votes-by-index-only", 36, &[Safety(LeaderCompleteness)]),
+    ("votes-by-term-only", 10, &[Safety(LeaderCompleteness)]),
+    ("votes-during-a-lease", 25, &[Invariant(FreshReads), Invariant(StaysWithLeader)]),
     ("votes-once-and-for-all", 1, &[Stall]),
-    ("votes-twice", 2, &[Outcome(ElectionSafety), Early(OneVoteATerm)]),
-    ("votes-unless-newer-and-longer", 2, &[Outcome(LeaderCompleteness)]),
-    ("votes-without-log-check", 1, &[Outcome(LeaderCompleteness)]),
+    ("votes-twice", 2, &[Safety(ElectionSafety), Invariant(OneVoteATerm)]),
+    ("votes-unless-newer-and-longer", 2, &[Safety(LeaderCompleteness)]),
+    ("votes-without-log-check", 1, &[Safety(LeaderCompleteness)]),
     ("waits-for-everybody", 2, &[Stall]),
-    ("writes-entries-apart", 87, &[Outcome(LogMatching)]),
+    ("writes-entries-apart", 87, &[Safety(LogMatching)]),
 ];
 
-/// The campaigns, each read once, and one node that runs them all.
-struct Hunters {
+/// The parsed campaigns, and one simulation that is reused for all of them.
+struct CampaignRunner {
     scenarios: BTreeMap<&'static str, Scenario>,
-    course: Simulation<Whitewater>,
+    simulation: Simulation<Whitewater>,
 }
 
-impl Hunters {
+impl CampaignRunner {
     fn new() -> Self {
-        let read = |name: &'static str| {
+        let load = |name: &'static str| {
             let file = format!("../../scenarios/campaign/{name}.json");
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
             let text = fs::read_to_string(path).expect("the campaign can be read");
             let scenario = Scenario::parse(name, &text);
-            (name, scenario.unwrap_or_else(|mistakes| panic!("{}", mistakes[0])))
+            (name, scenario.unwrap_or_else(|errors| panic!("{}", errors[0])))
         };
-        let scenarios = campaigns().map(read).collect();
-        Self { scenarios, course: Simulation::new() }
+        let scenarios = campaigns().map(load).collect();
+        Self { scenarios, simulation: Simulation::new() }
     }
 
-    fn run(&mut self, place: &str, seed: u64, bug: Option<&Bug>) -> Verdict {
+    fn run(&mut self, campaign: &str, seed: u64, bug: Option<&Bug>) -> Verdict {
         let settings = Settings { keep: Keep::Nothing, ..Settings::default() };
-        self.run_so(place, seed, bug, &settings)
+        self.run_with_settings(campaign, seed, bug, &settings)
     }
 
     fn run_expecting(&mut self, bug: &Bug, seed: u64, expected: impl Iterator<Item = Expect>) -> Verdict {
         let mut plan = self.scenarios[bug.campaign()].plan(seed);
         plan.system.bug = Some(bug.name.to_owned());
         plan.expect.extend(expected);
-        self.course.run(plan, &Settings::default()).expect("our node has every bug of the table")
+        self.simulation.run(plan, &Settings::default()).expect("our node has every bug of the table")
     }
 
-    fn run_so(&mut self, place: &str, seed: u64, bug: Option<&Bug>, settings: &Settings) -> Verdict {
-        let mut plan = self.scenarios[place].plan(seed);
+    fn run_with_settings(
+        &mut self,
+        campaign: &str,
+        seed: u64,
+        bug: Option<&Bug>,
+        settings: &Settings,
+    ) -> Verdict {
+        let mut plan = self.scenarios[campaign].plan(seed);
         plan.system.bug = bug.map(|bug| bug.name.to_owned());
-        self.course.run(plan, settings).expect("our node has every bug of the table")
+        self.simulation.run(plan, settings).expect("our node has every bug of the table")
     }
 }
 
-fn shows(verdict: &Verdict, sign: Sign) -> bool {
-    match sign {
-        Outcome(property) => verdict.violation.as_ref().is_some_and(|found| found.property == property),
-        Early(property) => verdict.early.iter().any(|early| early.finding.property == property),
-        Stall => verdict.settling == Settling::Stalled,
-        Delay(what) => verdict.expected.iter().any(|one| !one.held && one.what.starts_with(what)),
+fn has_symptom(verdict: &Verdict, symptom: Symptom) -> bool {
+    match symptom {
+        Safety(property) => {
+            verdict.violation.as_ref().is_some_and(|violation| violation.property == property)
+        }
+        Invariant(property) => verdict.early.iter().any(|invariant| invariant.finding.property == property),
+        Stall => verdict.settling == RecoveryOutcome::Stalled,
+        UnmetBound(prefix) => verdict
+            .expected
+            .iter()
+            .any(|expectation| !expectation.held && expectation.what.starts_with(prefix)),
     }
 }
 
 #[test]
-fn every_bug_has_a_seed_that_is_known_to_catch_it() {
-    let pinned: Vec<&str> = PINS.iter().map(|(name, ..)| *name).collect();
+fn every_bug_has_a_pinned_seed() {
+    let pinned: Vec<&str> = PINNED_SEEDS.iter().map(|(name, ..)| *name).collect();
     let planted: Vec<&str> = BUGS.iter().map(|bug| bug.name).collect();
     assert_eq!(pinned, planted);
-    for (name, _, signs) in PINS {
+    for (name, _, symptoms) in PINNED_SEEDS {
         let properties = find(name).expect("it is planted").properties;
-        let counts = |sign: &Sign| match sign {
-            Outcome(property) | Early(property) => properties.contains(property),
-            Stall | Delay(_) => properties.contains(&Property::Progress),
+        let is_listed = |symptom: &Symptom| match symptom {
+            Safety(property) | Invariant(property) => properties.contains(property),
+            Stall | UnmetBound(_) => properties.contains(&Property::Progress),
         };
-        assert!(!signs.is_empty() && signs.iter().all(counts), "{name}: {signs:?}");
+        assert!(!symptoms.is_empty() && symptoms.iter().all(is_listed), "{name}: {symptoms:?}");
     }
 }
 
 #[test]
-fn every_bug_is_caught_by_what_is_named_for_it() {
-    let (mut hunters, mut missed) = (Hunters::new(), Vec::new());
-    for (name, seed, signs) in PINS {
+fn every_bug_shows_its_symptoms_on_its_pinned_seed() {
+    let (mut runner, mut missed) = (CampaignRunner::new(), Vec::new());
+    for (name, seed, symptoms) in PINNED_SEEDS {
         let bug = find(name).expect("it is planted");
-        // Many bugs first show as a reply that comes too early. Expecting the outcome lets the run reach it.
-        let expected = signs
-            .iter()
-            .filter_map(|sign| if let Outcome(it) = sign { Some(Expect::Violates(*it)) } else { None });
-        let verdict = hunters.run_expecting(bug, *seed, expected);
-        let found: Vec<_> = verdict.found().map(|finding| finding.property).collect();
+        // Many bugs first show up as a premature reply. Expecting the safety violation lets the run
+        // continue until it occurs.
+        let expected = symptoms.iter().filter_map(|symptom| {
+            if let Safety(property) = symptom { Some(Expect::Violates(*property)) } else { None }
+        });
+        let verdict = runner.run_expecting(bug, *seed, expected);
+        let found: Vec<_> = verdict.violations().map(|finding| finding.property).collect();
         assert!(
             !found.contains(&Property::Audit),
             "{name}, seed {seed}: a node lies about its log, {found:?}"
         );
-        let absent = signs.iter().filter(|sign| !shows(&verdict, **sign));
-        missed
-            .extend(absent.map(|sign| format!("{name}, seed {seed}: {sign:?} does not show, but {found:?}")));
+        let absent = symptoms.iter().filter(|symptom| !has_symptom(&verdict, **symptom));
+        missed.extend(
+            absent.map(|symptom| format!("{name}, seed {seed}: {symptom:?} does not show, but {found:?}")),
+        );
     }
     assert!(missed.is_empty(), "{missed:#?}");
 }
 
-/// State machines that agree are kept once where the checks are on, and no bug may be able to tell. A violation ends a
-/// run that is checked; up to there the two are the same.
+/// With checks on, identical state machines share storage, and no bug may be able to detect this. A
+/// checked run ends at its first violation; up to that point both runs must be identical.
 #[test]
-fn a_run_is_the_same_whether_or_not_it_is_checked_whatever_is_planted() {
-    let mut hunters = Hunters::new();
-    for (name, seed, _) in PINS {
+fn checkers_do_not_change_runs_with_planted_bugs() {
+    let mut runner = CampaignRunner::new();
+    for (name, seed, _) in PINNED_SEEDS {
         let bug = find(name).expect("it is planted");
-        let mut ladder = |checks| {
+        let mut step_digests = |checks| {
             let settings = Settings { checks, ladder: true, keep: Keep::Nothing, ..Settings::default() };
-            hunters.run_so(bug.campaign(), *seed, Some(bug), &settings).ladder
+            runner.run_with_settings(bug.campaign(), *seed, Some(bug), &settings).ladder
         };
-        let (checked, unchecked) = (ladder(true), ladder(false));
-        let differs = checked.iter().zip(&unchecked).position(|(one, other)| one != other);
-        assert_eq!(differs, None, "{name}, seed {seed}: of {} rungs", checked.len());
+        let (checked, unchecked) = (step_digests(true), step_digests(false));
+        let first_difference = checked.iter().zip(&unchecked).position(|(a, b)| a != b);
+        assert_eq!(first_difference, None, "{name}, seed {seed}: of {} rungs", checked.len());
         assert!(checked.len() > 10 && checked.len() <= unchecked.len(), "{name}, seed {seed}");
     }
 }
 
 #[test]
-fn the_correct_node_shows_nothing_where_bugs_are_caught() {
-    let mut hunters = Hunters::new();
-    for (name, seed, signs) in PINS {
-        let verdict = hunters.run(find(name).expect("it is planted").campaign(), *seed, None);
-        assert_eq!(verdict.found().count(), 0, "seed {seed} of {name}: {:?}", verdict.found().next());
-        assert!(!signs.iter().any(|sign| shows(&verdict, *sign)), "seed {seed} of {name}: {signs:?}");
+fn correct_node_passes_all_pinned_seeds() {
+    let mut runner = CampaignRunner::new();
+    for (name, seed, symptoms) in PINNED_SEEDS {
+        let verdict = runner.run(find(name).expect("it is planted").campaign(), *seed, None);
+        assert_eq!(
+            verdict.violations().count(),
+            0,
+            "seed {seed} of {name}: {:?}",
+            verdict.violations().next()
+        );
+        assert!(
+            !symptoms.iter().any(|symptom| has_symptom(&verdict, *symptom)),
+            "seed {seed} of {name}: {symptoms:?}"
+        );
     }
 }
 
 #[test]
-fn of_two_mistakes_that_are_planted_together_neither_alone_breaks_a_promise() {
-    let mut hunters = Hunters::new();
-    let pairs = PINS.iter().filter_map(|(name, seed, _)| Some((name.split_once('+')?, name, seed)));
-    let mut seen = 0;
-    for ((one, other), both, seed) in pairs {
-        let place = find(both).expect("it is planted").campaign();
-        let breaks =
-            [one, other, *both].map(|bugs| hunters.run(place, *seed, find(bugs)).violation.is_some());
-        assert_eq!(breaks, [false, false, true], "{both}, seed {seed}");
-        seen += 1;
+fn paired_bugs_violate_safety_only_together() {
+    let mut runner = CampaignRunner::new();
+    let pairs = PINNED_SEEDS.iter().filter_map(|(name, seed, _)| Some((name.split_once('+')?, name, seed)));
+    let mut pair_count = 0;
+    for ((first, second), pair_name, seed) in pairs {
+        let campaign = find(pair_name).expect("it is planted").campaign();
+        let violates = [first, second, *pair_name]
+            .map(|bugs| runner.run(campaign, *seed, find(bugs)).violation.is_some());
+        assert_eq!(violates, [false, false, true], "{pair_name}, seed {seed}");
+        pair_count += 1;
     }
-    assert!(seen >= 3, "{seen} pairs");
+    assert!(pair_count >= 3, "{pair_count} pairs");
 }
 
-/// The stories of the folder `teaching`, each a mistake and its twin without it.
-fn stories() -> Vec<(Scenario, Scenario)> {
+/// The scenarios in `teaching`, as pairs of a buggy scenario and its bug-free twin.
+fn teaching_scenarios() -> Vec<(Scenario, Scenario)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/teaching");
     let mut names: Vec<String> = fs::read_dir(&folder)
         .expect("there are stories")
@@ -313,37 +342,41 @@ fn stories() -> Vec<(Scenario, Scenario)> {
         .filter(|name| !name.ends_with("-honest.json"))
         .collect();
     names.sort();
-    let read = |name: &str| {
+    let load = |name: &str| {
         let text = fs::read_to_string(folder.join(name)).expect("it can be read");
-        Scenario::parse(name, &text).unwrap_or_else(|mistakes| panic!("{}", mistakes[0]))
+        Scenario::parse(name, &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
     };
-    names.iter().map(|name| (read(name), read(&name.replace(".json", "-honest.json")))).collect()
+    names.iter().map(|name| (load(name), load(&name.replace(".json", "-honest.json")))).collect()
 }
 
 #[test]
-fn the_story_of_a_mistake_and_its_twin_differ_in_the_mistake_alone() {
-    let stories = stories();
-    assert!(stories.len() >= 10, "{} stories", stories.len());
-    let mut course = Simulation::<Whitewater>::new();
-    let mut tell = |scenario: &Scenario, bug: Option<&str>| {
+fn teaching_scenario_differs_from_its_twin_only_in_the_bug() {
+    let pairs = teaching_scenarios();
+    assert!(pairs.len() >= 10, "{} stories", pairs.len());
+    let mut simulation = Simulation::<Whitewater>::new();
+    let mut run_with_bug = |scenario: &Scenario, bug: Option<&str>| {
         let Seeds::Fixed(seed) = scenario.seeds() else {
             panic!("{} has no seed of its own", scenario.name())
         };
         let mut plan = scenario.plan(seed);
-        let own = plan.system.bug.take();
+        let declared_bug = plan.system.bug.take();
         plan.system.bug = bug.map(str::to_owned);
-        let verdict = course.run(plan, &Settings::default()).expect("it is our node");
-        (own, verdict.digest, verdict.violation.map(|found| found.property))
+        let verdict = simulation.run(plan, &Settings::default()).expect("it is our node");
+        (declared_bug, verdict.digest, verdict.violation.map(|violation| violation.property))
     };
-    for (wrong, right) in &stories {
-        let (bug, digest, nothing) = tell(wrong, None);
+    for (buggy, correct) in &pairs {
+        let (bug, digest, violation_without_bug) = run_with_bug(buggy, None);
         let bug = bug.expect("the story is about a mistake");
-        assert_eq!((tell(right, None), nothing), ((None, digest, None), None), "{bug}");
-        let (_, digest, violated) = tell(wrong, Some(&bug));
-        let twin = tell(right, Some(&bug));
-        assert_eq!((twin.1, twin.2), (digest, violated), "{bug}");
+        assert_eq!(
+            (run_with_bug(correct, None), violation_without_bug),
+            ((None, digest, None), None),
+            "{bug}"
+        );
+        let (_, digest, violated) = run_with_bug(buggy, Some(&bug));
+        let correct_with_bug = run_with_bug(correct, Some(&bug));
+        assert_eq!((correct_with_bug.1, correct_with_bug.2), (digest, violated), "{bug}");
         let properties = find(&bug).expect("it is planted").properties;
         assert!(violated.is_some_and(|property| properties.contains(&property)), "{bug}: {violated:?}");
-        assert_eq!(wrong.name(), bug);
+        assert_eq!(buggy.name(), bug);
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex, PoisonError};
 
 /// How many runs may be started but not yet recorded. This bounds the memory while one run hangs.
-const WINDOW: u64 = 4_096;
+const MAX_UNRECORDED_RUNS: u64 = 4_096;
 
 /// A reorder buffer for finished runs.
 pub(super) struct FailFast<T> {
@@ -25,7 +25,7 @@ struct State<T> {
 }
 
 impl<T> FailFast<T> {
-    /// With `closed`, no run starts.
+    /// Creates an empty buffer. If `closed` is true, no run can start.
     pub(super) fn new(closed: bool) -> Self {
         let state = State { started: 0, recorded: 0, waiting: BTreeMap::new(), closed };
         Self { state: Mutex::new(state), advanced: Condvar::new() }
@@ -34,9 +34,10 @@ impl<T> FailFast<T> {
     /// Takes the next run with `take`, and returns it with its ticket. If the window is full, this blocks or
     /// returns `None`: a thread that holds tickets must not wait for their runs.
     pub(super) fn start<R>(&self, may_block: bool, take: impl FnOnce() -> Option<R>) -> Option<(u64, R)> {
-        let is_full = |state: &State<T>| !state.closed && state.started - state.recorded >= WINDOW;
-        let waited = self.advanced.wait_while(locked(&self.state), |state| may_block && is_full(state));
-        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
+        let is_full =
+            |state: &State<T>| !state.closed && state.started - state.recorded >= MAX_UNRECORDED_RUNS;
+        let guard = self.advanced.wait_while(locked(&self.state), |state| may_block && is_full(state));
+        let mut state = guard.unwrap_or_else(PoisonError::into_inner);
         if state.closed || is_full(&state) {
             return None;
         }
@@ -45,7 +46,8 @@ impl<T> FailFast<T> {
         Some(run)
     }
 
-    /// Adds a finished run, and passes each run whose turn has come to `record`, which returns whether it failed.
+    /// Adds a finished run, then passes all runs that are next in ticket order to `record`, which
+    /// returns true if the run failed.
     pub(super) fn finish(&self, ticket: u64, run: T, mut record: impl FnMut(T) -> bool) {
         let state = &mut *locked(&self.state);
         state.waiting.insert(ticket, run);
@@ -53,6 +55,7 @@ impl<T> FailFast<T> {
             && let Some(run) = state.waiting.remove(&state.recorded)
         {
             state.recorded += 1;
+            // A failure closes the buffer, which discards all runs with later tickets.
             state.closed = record(run);
         }
         self.advanced.notify_all();
@@ -87,11 +90,11 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_with_tickets_does_not_block_on_a_full_window() {
+    fn non_blocking_start_returns_none_when_window_is_full() {
         let buffer = FailFast::new(false);
         let start = || buffer.start(false, || Some(()));
-        assert_eq!(std::iter::from_fn(start).count() as u64, WINDOW);
+        assert_eq!(std::iter::from_fn(start).count() as u64, MAX_UNRECORDED_RUNS);
         buffer.finish(0, (), |()| false);
-        assert_eq!((start(), start()), (Some((WINDOW, ())), None));
+        assert_eq!((start(), start()), (Some((MAX_UNRECORDED_RUNS, ())), None));
     }
 }

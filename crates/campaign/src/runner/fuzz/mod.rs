@@ -3,10 +3,10 @@
 //! The threads work in the background; the caller polls their progress, because only the caller has a clock. A step
 //! that never returns blocks its own thread only.
 //!
-//! | what | file |
+//! | subject | module |
 //! |---|---|
 //! | what one thread does with a seed, and with a failure | `thread` |
-//! | what the threads share, and how the results are added up | `shared` |
+//! | shared state, and merging the results | `shared` |
 //! | stopping at the first failure | `fail_fast` |
 
 mod fail_fast;
@@ -15,12 +15,12 @@ mod thread;
 
 pub use crate::runner::exemptions::{CauseCounts, CauseLog, Occurrences};
 
-use crate::failures::group::Group;
-use crate::jobs::batch::{Batch, MakeRunner, Overrides};
+use crate::failures::group::FailureGroup;
+use crate::jobs::batch::{Batch, Overrides, RunnerFactory};
 use crate::jobs::seeds::SeedRange;
 use crate::jobs::shard::Shard;
-use crate::runner::fuzz::shared::Shared;
-use crate::runner::fuzz::thread::work;
+use crate::runner::fuzz::shared::SharedState;
+use crate::runner::fuzz::thread::run_worker;
 use crate::runner::summary::Summary;
 use std::collections::BTreeMap;
 use std::io;
@@ -32,6 +32,9 @@ use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 
+#[doc(hidden)]
+pub use crate::compat::fuzz::*;
+
 /// One scenario of a campaign.
 #[derive(Clone, Debug)]
 pub struct Job {
@@ -41,10 +44,10 @@ pub struct Job {
     pub file: String,
     /// All seeds of the scenario, including those of other shards.
     pub seeds: SeedRange,
-    /// What the user changes in the plan.
+    /// The user's overrides for each plan.
     pub overrides: Overrides,
-    /// Makes runners of the system that the plan names.
-    pub runner: MakeRunner,
+    /// Creates runners for the system that the plan names.
+    pub runner: RunnerFactory,
     /// The path from a capsule to the schema, for editors.
     pub schema: Option<String>,
 }
@@ -57,7 +60,7 @@ impl Job {
         Batch { scenario, seeds: *seeds, overrides, runner: *runner }
     }
 
-    /// The former name of [`Job::batch`].
+    /// A deprecated alias of [`Job::batch`].
     #[deprecated(note = "use `batch`")]
     #[must_use]
     pub fn leg(&self) -> Batch<'_> {
@@ -65,23 +68,23 @@ impl Job {
     }
 }
 
-/// The settings of a campaign.
+/// The options of a fuzzing campaign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct How {
+pub struct FuzzOptions {
     /// The settings of each run.
     pub settings: Settings,
     /// The number of threads.
     pub threads: usize,
     /// The shard that is run here.
     pub shard: Shard,
-    /// How many failing seeds of each scenario are listed, lowest first.
+    /// The maximum number of failing seeds listed per scenario, lowest first.
     pub named: usize,
 }
 
-/// Receives what a campaign reports while it runs.
-pub trait Records: Send + Sync {
-    /// Stores the text of a capsule under a name and replaces an older capsule of that name. The file must be complete
-    /// or absent. Returns where it is.
+/// Receives the capsules and events of a running campaign.
+pub trait FuzzListener: Send + Sync {
+    /// Atomically stores a capsule under `name`, replacing any older capsule of that name. Returns its
+    /// path.
     ///
     /// # Errors
     ///
@@ -92,18 +95,18 @@ pub trait Records: Send + Sync {
     fn begins(&self, thread: usize, job: &Job, seed: u64);
 
     /// Called when a run has failed, with a group that holds this run only.
-    fn failed(&self, failure: &Group);
+    fn failed(&self, failure: &FailureGroup);
 }
 
-/// The run that a thread works on.
+/// The run that a worker thread is executing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Post {
+pub struct WorkerStatus {
     /// The index of the job.
     pub job: usize,
     /// The seed.
     pub seed: u64,
-    /// How many runs the thread has started, and how many events the current run has handled. If neither changes, the
-    /// thread makes no progress.
+    /// The heartbeat: the number of runs that the thread has started, and the number of events that
+    /// the current run has handled. If neither changes, the thread is stuck.
     pub pulse: (u64, u64),
 }
 
@@ -114,9 +117,9 @@ pub struct Progress {
     pub done: u128,
     /// The number of runs in total.
     pub total: u128,
-    /// Virtual time of all runs in nanoseconds.
+    /// The total virtual time of all runs, in nanoseconds.
     pub time: u64,
-    /// The number of runs with an unmet expectation. A stall is in `found` instead.
+    /// The number of runs with an unmet expectation. Stalls are counted per property instead.
     pub unmet: u64,
     /// For each violated property, the number of runs.
     pub found: BTreeMap<Property, u64>,
@@ -127,12 +130,12 @@ pub struct Progress {
 pub struct Results {
     /// One summary for each job.
     pub summaries: Vec<Summary>,
-    /// The groups of failures, by job, property and trail.
-    pub groups: Vec<Group>,
+    /// The groups of failures, ordered by job, property and causal trail.
+    pub groups: Vec<FailureGroup>,
     /// For each job, the seeds from the first to the last that was run. `None` if no seed was run. If
     /// [`Fuzz::fail_fast`] cut a job short, this includes its next seed.
     pub taken: Vec<Option<SeedRange>>,
-    /// The error of a capsule that could not be written.
+    /// The first error that occurred while writing a capsule.
     pub trouble: Option<String>,
 }
 
@@ -148,64 +151,74 @@ fn has_failed_run(summaries: &[Summary]) -> bool {
     summaries.iter().any(|summary| summary.violated > 0 || summary.unmet > 0 || summary.differing > 0)
 }
 
-/// The results of an interrupted campaign.
+/// The results of an interrupted campaign, from which it can be resumed.
 #[derive(Clone, Debug, Default)]
-pub struct Begun {
+pub struct ResumeState {
     /// One summary for each job. Its runs are the first ones of the shard.
     pub summaries: Vec<Summary>,
     /// The groups of failures.
-    pub groups: Vec<Group>,
+    pub groups: Vec<FailureGroup>,
 }
 
 /// A campaign that is running.
 #[derive(Debug)]
 pub struct Fuzz {
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Fuzz {
     /// Starts a campaign. When all threads have ended, the thread that called this function is unparked.
     #[must_use]
-    pub fn start(jobs: Vec<Job>, how: How, records: Arc<dyn Records>) -> Self {
-        Self::resume(jobs, how, records, Begun::default())
+    pub fn start(jobs: Vec<Job>, options: FuzzOptions, listener: Arc<dyn FuzzListener>) -> Self {
+        Self::resume(jobs, options, listener, ResumeState::default())
     }
 
     /// Resumes a campaign. The result is the same as if it had never been interrupted. Capsules
     /// are written again, because the earlier process may not have finished them.
     #[must_use]
-    pub fn resume(jobs: Vec<Job>, how: How, records: Arc<dyn Records>, begun: Begun) -> Self {
-        Self::launch(Shared::new(jobs, how, records, begun, false))
+    pub fn resume(
+        jobs: Vec<Job>,
+        options: FuzzOptions,
+        listener: Arc<dyn FuzzListener>,
+        resume_state: ResumeState,
+    ) -> Self {
+        Self::launch(SharedState::new(jobs, options, listener, resume_state, false))
     }
 
     /// Like [`Fuzz::resume`], but stops at the first run that fails, in the order in which one thread would run
     /// them. The results do not depend on the number of threads.
     #[must_use]
-    pub fn fail_fast(jobs: Vec<Job>, how: How, records: Arc<dyn Records>, begun: Begun) -> Self {
-        Self::launch(Shared::new(jobs, how, records, begun, true))
+    pub fn fail_fast(
+        jobs: Vec<Job>,
+        options: FuzzOptions,
+        listener: Arc<dyn FuzzListener>,
+        resume_state: ResumeState,
+    ) -> Self {
+        Self::launch(SharedState::new(jobs, options, listener, resume_state, true))
     }
 
-    fn launch(shared: Shared) -> Self {
+    fn launch(shared: SharedState) -> Self {
         let shared = Arc::new(shared);
-        let threads = begin(&shared);
+        let threads = spawn_workers(&shared);
         Self { shared, threads }
     }
 
-    /// Continues after [`Fuzz::stop`], when every thread has ended.
+    /// Restarts the workers after [`Fuzz::stop`]. All threads must have ended.
     ///
     /// # Panics
     ///
     /// If a thread of the campaign has panicked, as [`Fuzz::results`].
-    pub fn go_on(&mut self) {
-        join(std::mem::take(&mut self.threads));
-        self.shared.go_on();
-        self.threads = begin(&self.shared);
+    pub fn restart_workers(&mut self) {
+        join_workers(std::mem::take(&mut self.threads));
+        self.shared.reset_for_restart();
+        self.threads = spawn_workers(&self.shared);
     }
 
     /// Returns true if every thread has ended.
     #[must_use]
-    pub fn is_over(&self) -> bool {
-        self.shared.is_over()
+    pub fn is_finished(&self) -> bool {
+        self.shared.is_finished()
     }
 
     /// Stops the campaign after the current runs.
@@ -213,10 +226,10 @@ impl Fuzz {
         self.shared.stopped.store(true, Ordering::Relaxed);
     }
 
-    /// Stops the campaign and the current runs. The current runs do not count.
-    pub fn leave(&self) {
+    /// Stops the campaign and cancels the runs in progress, which are not counted.
+    pub fn cancel(&self) {
         self.stop();
-        self.shared.abandon_runs();
+        self.shared.cancel_runs();
     }
 
     /// The progress so far.
@@ -231,10 +244,10 @@ impl Fuzz {
         self.shared.causes.clone()
     }
 
-    /// For each thread, the run that it works on.
+    /// The current run of each worker thread.
     #[must_use]
-    pub fn posts(&self) -> Vec<Option<Post>> {
-        self.shared.posts()
+    pub fn worker_statuses(&self) -> Vec<Option<WorkerStatus>> {
+        self.shared.worker_statuses()
     }
 
     /// Returns the results so far. Threads that are still running are not joined.
@@ -245,28 +258,29 @@ impl Fuzz {
     /// because a panic of the system under test is caught.
     #[must_use]
     pub fn results(self) -> Results {
-        if self.is_over() {
-            join(self.threads);
+        // A thread that is stuck in a step would block the join forever.
+        if self.is_finished() {
+            join_workers(self.threads);
         }
         self.shared.results()
     }
 
-    /// The results so far. They are those of the first seeds only while no thread runs.
+    /// The results so far. They cover a contiguous prefix of the seeds only while no thread is running.
     #[must_use]
-    pub fn so_far(&self) -> Results {
+    pub fn partial_results(&self) -> Results {
         self.shared.results()
     }
 }
 
-fn begin(shared: &Arc<Shared>) -> Vec<JoinHandle<()>> {
-    let start = |number| {
+fn spawn_workers(shared: &Arc<SharedState>) -> Vec<JoinHandle<()>> {
+    let spawn_worker = |index| {
         let shared = Arc::clone(shared);
-        spawn(move || work(number, &shared))
+        spawn(move || run_worker(index, &shared))
     };
-    (0..shared.threads.len()).map(start).collect()
+    (0..shared.threads.len()).map(spawn_worker).collect()
 }
 
-fn join(threads: Vec<JoinHandle<()>>) {
+fn join_workers(threads: Vec<JoinHandle<()>>) {
     for thread in threads {
         thread.join().unwrap_or_else(|panic| resume_unwind(panic));
     }

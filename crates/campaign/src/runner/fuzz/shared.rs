@@ -1,14 +1,16 @@
-//! What the threads of a campaign share: the runs that are left, the groups of failures, and the results so far.
+//! The state shared by a campaign's threads: the remaining runs, failure groups and results.
 //!
-//! Each thread adds up its own results, and the sums are merged in a fixed order. So the results do not depend on the
-//! number of threads.
+//! Each thread accumulates its own results, which are merged in a fixed order. The results
+//! therefore do not depend on the number of threads.
 
-use crate::failures::group::{Group, Groups};
-use crate::jobs::schedule::Turns;
+use crate::failures::group::{FailureGroup, FailureGroups};
+use crate::jobs::schedule::SeedQueue;
 use crate::runner::exemptions::CauseLog;
-use crate::runner::finished::Finished;
+use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::fail_fast::FailFast;
-use crate::runner::fuzz::{Begun, How, Job, Post, Progress, Records, Results, has_failed_run};
+use crate::runner::fuzz::{
+    FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, WorkerStatus, has_failed_run,
+};
 use crate::runner::summary::Summary;
 use crate::runner::worker::locked;
 use std::fmt;
@@ -16,34 +18,34 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
 use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::run::Pulse;
+use whitewater_sim::run::RunMonitor;
 
 /// The state that all threads share.
-pub(super) struct Shared {
+pub(super) struct SharedState {
     pub(super) jobs: Vec<Job>,
-    pub(super) how: How,
-    pub(super) records: Arc<dyn Records>,
-    /// The runs that are left.
-    pub(super) turns: Mutex<Turns>,
+    pub(super) options: FuzzOptions,
+    pub(super) listener: Arc<dyn FuzzListener>,
+    /// The remaining runs.
+    pub(super) queue: Mutex<SeedQueue>,
     /// Set if the campaign stops at its first failure.
-    pub(super) fail_fast: Option<FailFast<Finished>>,
+    pub(super) fail_fast: Option<FailFast<FinishedRun>>,
     /// For each job, the number of seeds that the system refused.
     pub(super) skipped: Mutex<Vec<u64>>,
     /// For each job, its groups of failures.
-    pub(super) groups: Mutex<Vec<Groups>>,
-    /// The groups of an earlier process, each with its job. Their capsules have to be written again.
-    pub(super) known: Mutex<Vec<(usize, Group)>>,
+    pub(super) groups: Mutex<Vec<FailureGroups>>,
+    /// The groups from the interrupted campaign, with their job indexes. Their capsules are rewritten.
+    pub(super) resumed_groups: Mutex<Vec<(usize, FailureGroup)>>,
     pub(super) causes: CauseLog,
     /// One for each thread.
     pub(super) threads: Vec<ThreadState>,
-    /// Raised when no thread is to take another seed.
+    /// When set, no thread takes another seed.
     pub(super) stopped: AtomicBool,
-    /// The first error of a capsule that could not be written.
-    pub(super) trouble: Mutex<Option<String>>,
+    /// The first error that occurred while writing a capsule.
+    pub(super) capsule_error: Mutex<Option<String>>,
     /// The number of threads that have not ended.
-    working: AtomicUsize,
+    active_workers: AtomicUsize,
     /// The thread that started the campaign.
-    starter: Thread,
+    parent_thread: Thread,
 }
 
 /// The state that one thread writes and other threads read.
@@ -51,109 +53,112 @@ pub(super) struct ThreadState {
     /// For each job, the results of this thread.
     pub(super) summaries: Mutex<Vec<Summary>>,
     /// How many runs the thread has started, and the job and the seed of the current run.
-    pub(super) post: Mutex<Option<(u64, usize, u64)>>,
+    pub(super) current_run: Mutex<Option<(u64, usize, u64)>>,
     /// The progress of the current run.
-    pub(super) pulse: Arc<Pulse>,
+    pub(super) monitor: Arc<RunMonitor>,
     /// The number of finished runs.
-    pub(super) done: AtomicU64,
+    pub(super) runs_done: AtomicU64,
     /// Virtual time of these runs in nanoseconds.
-    pub(super) time: AtomicU64,
+    pub(super) virtual_time: AtomicU64,
     /// The number of runs with an unmet expectation and no stall.
-    pub(super) unmet: AtomicU64,
+    pub(super) unmet_runs: AtomicU64,
 }
 
-impl Shared {
+impl SharedState {
     pub(super) fn new(
         jobs: Vec<Job>,
-        how: How,
-        records: Arc<dyn Records>,
-        begun: Begun,
+        options: FuzzOptions,
+        listener: Arc<dyn FuzzListener>,
+        resume_state: ResumeState,
         fail_fast: bool,
     ) -> Self {
-        let state = |_| ThreadState {
+        let new_state = |_| ThreadState {
             summaries: Mutex::new(empty_summaries(&jobs)),
-            post: Mutex::default(),
-            pulse: Arc::default(),
-            done: AtomicU64::default(),
-            time: AtomicU64::default(),
-            unmet: AtomicU64::default(),
+            current_run: Mutex::default(),
+            monitor: Arc::default(),
+            runs_done: AtomicU64::default(),
+            virtual_time: AtomicU64::default(),
+            unmet_runs: AtomicU64::default(),
         };
-        let count = how.threads.max(1);
-        let threads: Vec<ThreadState> = (0..count).map(state).collect();
-        let mut turns = Turns::new(jobs.iter().map(|job| job.seeds), how.shard);
+        let count = options.threads.max(1);
+        let threads: Vec<ThreadState> = (0..count).map(new_state).collect();
+        let mut queue = SeedQueue::new(jobs.iter().map(|job| job.seeds), options.shard);
         let mut skipped = vec![0; jobs.len()];
-        for (job, summary) in begun.summaries.iter().enumerate() {
+        for (job, summary) in resume_state.summaries.iter().enumerate() {
             skipped[job] = u64::try_from(summary.skipped_of(jobs[job].seeds)).unwrap_or(u64::MAX);
-            turns.skip(job, summary.totals.runs.saturating_add(skipped[job]));
-            threads[0].go_on_from(job, summary, how.named);
+            queue.skip(job, summary.totals.runs.saturating_add(skipped[job]));
+            // All threads' results are merged in the end, so any thread can hold the resumed totals.
+            threads[0].add_resumed(job, summary, options.named);
         }
-        turns.restore_turn();
-        let job = |group: &Group| jobs.iter().position(|job| job.file == group.scenario);
-        let known = begun.groups.into_iter().filter_map(|group| Some((job(&group)?, group))).collect();
+        queue.restore_round_robin();
+        let job_of = |group: &FailureGroup| jobs.iter().position(|job_of| job_of.file == group.scenario);
+        let resumed_groups =
+            resume_state.groups.into_iter().filter_map(|group| Some((job_of(&group)?, group))).collect();
         Self {
             threads,
-            turns: Mutex::new(turns),
-            fail_fast: fail_fast.then(|| FailFast::new(has_failed_run(&begun.summaries))),
+            queue: Mutex::new(queue),
+            fail_fast: fail_fast.then(|| FailFast::new(has_failed_run(&resume_state.summaries))),
             skipped: Mutex::new(skipped),
-            known: Mutex::new(known),
-            groups: Mutex::new(vec![Groups::default(); jobs.len()]),
+            resumed_groups: Mutex::new(resumed_groups),
+            groups: Mutex::new(vec![FailureGroups::default(); jobs.len()]),
             jobs,
-            how,
-            records,
+            options,
+            listener,
             stopped: AtomicBool::new(false),
-            trouble: Mutex::default(),
+            capsule_error: Mutex::default(),
             causes: CauseLog::default(),
-            working: AtomicUsize::new(count),
-            starter: thread::current(),
+            active_workers: AtomicUsize::new(count),
+            parent_thread: thread::current(),
         }
     }
 
-    /// Prepares for the next threads. No thread may be running.
-    pub(super) fn go_on(&self) {
+    /// Resets the state for a new set of worker threads. No thread may be running.
+    pub(super) fn reset_for_restart(&self) {
         self.stopped.store(false, Ordering::Relaxed);
-        self.working.store(self.threads.len(), Ordering::Release);
+        self.active_workers.store(self.threads.len(), Ordering::Release);
     }
 
-    /// Ends the runs in progress. They are not recorded.
-    pub(super) fn abandon_runs(&self) {
-        self.threads.iter().for_each(|thread| thread.pulse.leave());
+    /// Cancels the runs in progress. They are not recorded.
+    pub(super) fn cancel_runs(&self) {
+        self.threads.iter().for_each(|thread| thread.monitor.cancel());
     }
 
-    /// The schedule up to the first run of each job that was not recorded. Unlike `turns`, it does not depend on
-    /// how far the threads ran ahead of a failure, and it leaves each job that was cut short incomplete.
-    fn cut_short(&self, summaries: &[Summary]) -> Turns {
-        let mut turns = Turns::new(self.jobs.iter().map(|job| job.seeds), self.how.shard);
+    /// The seed queue advanced through each job's first unrecorded run. Unlike the live queue, it does
+    /// not depend on how far the threads ran ahead of a failure, and it leaves each truncated job
+    /// incomplete.
+    fn truncated_queue(&self, summaries: &[Summary]) -> SeedQueue {
+        let mut queue = SeedQueue::new(self.jobs.iter().map(|job| job.seeds), self.options.shard);
         for (job, (summary, skipped)) in summaries.iter().zip(locked(&self.skipped).iter()).enumerate() {
             let done = summary.totals.runs.saturating_add(*skipped);
-            let has_more = self.how.shard.seed(self.jobs[job].seeds, done).is_some();
-            turns.skip(job, done.saturating_add(has_more.into()));
+            let has_more = self.options.shard.seed(self.jobs[job].seeds, done).is_some();
+            queue.skip(job, done.saturating_add(has_more.into()));
         }
-        turns
+        queue
     }
 
     /// Called once by each thread when it ends. The last one unparks the thread that started the campaign.
-    pub(super) fn thread_ends(&self) {
-        if self.working.fetch_sub(1, Ordering::AcqRel) == 1 {
-            self.starter.unpark();
+    pub(super) fn on_thread_exit(&self) {
+        if self.active_workers.fetch_sub(1, Ordering::AcqRel) == 1 {
+            self.parent_thread.unpark();
         }
     }
 
     /// Returns true if every thread has ended.
-    pub(super) fn is_over(&self) -> bool {
-        self.working.load(Ordering::Acquire) == 0
+    pub(super) fn is_finished(&self) -> bool {
+        self.active_workers.load(Ordering::Acquire) == 0
     }
 
     /// The progress so far.
     pub(super) fn progress(&self) -> Progress {
-        let mut progress = Progress { total: locked(&self.turns).total(), ..Progress::default() };
+        let mut progress = Progress { total: locked(&self.queue).total(), ..Progress::default() };
         progress.done = locked(&self.skipped).iter().copied().map(u128::from).sum();
         for thread in &self.threads {
-            progress.done += u128::from(thread.done.load(Ordering::Relaxed));
-            progress.time += thread.time.load(Ordering::Relaxed);
-            progress.unmet += thread.unmet.load(Ordering::Relaxed);
+            progress.done += u128::from(thread.runs_done.load(Ordering::Relaxed));
+            progress.time += thread.virtual_time.load(Ordering::Relaxed);
+            progress.unmet += thread.unmet_runs.load(Ordering::Relaxed);
         }
-        for group in locked(&self.groups).iter().flat_map(Groups::iter) {
-            // These are filed under `progress`, but violate no property. `unmet` has counted them.
+        for group in locked(&self.groups).iter().flat_map(FailureGroups::iter) {
+            // These are grouped under `progress` but violate no property, and are counted above.
             if group.is_unmet_expectation() {
                 continue;
             }
@@ -162,62 +167,66 @@ impl Shared {
         progress
     }
 
-    /// For each thread, the run that it works on.
-    pub(super) fn posts(&self) -> Vec<Option<Post>> {
-        let post = |thread: &ThreadState| {
-            let (begun, job, seed) = (*locked(&thread.post))?;
-            Some(Post { job, seed, pulse: (begun + thread.pulse.runs(), thread.pulse.events()) })
+    /// The current run of each worker thread.
+    pub(super) fn worker_statuses(&self) -> Vec<Option<WorkerStatus>> {
+        let status = |thread: &ThreadState| {
+            let (runs_started, job, seed) = (*locked(&thread.current_run))?;
+            Some(WorkerStatus {
+                job,
+                seed,
+                pulse: (runs_started + thread.monitor.runs(), thread.monitor.events()),
+            })
         };
-        self.threads.iter().map(post).collect()
+        self.threads.iter().map(status).collect()
     }
 
     /// The results so far.
     pub(super) fn results(&self) -> Results {
         let mut summaries = empty_summaries(&self.jobs);
         for thread in &self.threads {
-            for (summary, theirs) in summaries.iter_mut().zip(locked(&thread.summaries).iter()) {
-                summary.merge(theirs, self.how.named);
+            for (summary, partial) in summaries.iter_mut().zip(locked(&thread.summaries).iter()) {
+                summary.merge(partial, self.options.named);
             }
         }
         for (summary, &skipped) in summaries.iter_mut().zip(locked(&self.skipped).iter()) {
             summary.skip_runs(skipped.into());
-            // The groups say more, and they look the same for one seed and for many.
+            // Report failure groups instead: they have more detail and the same form for any seed count.
             (summary.violation, summary.only) = (None, None);
         }
-        let turns = match self.fail_fast.is_some() && (has_failed_run(&summaries) || !self.is_over()) {
-            true => self.cut_short(&summaries),
-            false => locked(&self.turns).clone(),
+        let queue = match self.fail_fast.is_some() && (has_failed_run(&summaries) || !self.is_finished()) {
+            true => self.truncated_queue(&summaries),
+            false => locked(&self.queue).clone(),
         };
         Results {
             summaries,
-            groups: locked(&self.groups).iter().flat_map(Groups::iter).cloned().collect(),
-            taken: (0..self.jobs.len()).map(|job| turns.taken(job)).collect(),
-            trouble: locked(&self.trouble).clone(),
+            groups: locked(&self.groups).iter().flat_map(FailureGroups::iter).cloned().collect(),
+            taken: (0..self.jobs.len()).map(|job| queue.taken_seeds(job)).collect(),
+            trouble: locked(&self.capsule_error).clone(),
         }
     }
 }
 
 impl ThreadState {
-    /// Adds the runs of an earlier process.
-    fn go_on_from(&self, job: usize, summary: &Summary, named: usize) {
-        locked(&self.summaries)[job].merge(summary, named);
-        self.done.fetch_add(summary.totals.runs, Ordering::Relaxed);
-        self.time.fetch_add(summary.totals.time, Ordering::Relaxed);
+    /// Adds the results of the interrupted campaign.
+    fn add_resumed(&self, job: usize, summary: &Summary, max_failing: usize) {
+        locked(&self.summaries)[job].merge(summary, max_failing);
+        self.runs_done.fetch_add(summary.totals.runs, Ordering::Relaxed);
+        self.virtual_time.fetch_add(summary.totals.time, Ordering::Relaxed);
         let stalled = summary.unmet_runs(ExpectationKind::Recovery);
-        self.unmet.fetch_add(summary.unmet.saturating_sub(stalled), Ordering::Relaxed);
+        self.unmet_runs.fetch_add(summary.unmet.saturating_sub(stalled), Ordering::Relaxed);
     }
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for SharedState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Shared")
-            .field("how", &self.how)
+            .field("how", &self.options)
             .field("jobs", &self.jobs.len())
             .finish_non_exhaustive()
     }
 }
 
-/// For each job, the summary of no run.
+/// An empty summary for each job.
 fn empty_summaries(jobs: &[Job]) -> Vec<Summary> {
-    jobs.iter().map(|job| Summary::of_batch(&job.batch())).collect()
+    jobs.iter().map(|job| Summary::for_batch(&job.batch())).collect()
 }

@@ -1,48 +1,52 @@
 //! The summary of many runs of one scenario.
 //!
-//! Verdicts can be added in any order: the summary keeps sums, minimums and maximums, and results of the lowest seed.
+//! Verdicts can be added in any order: the summary only keeps sums, minimums, maximums, and the
+//! results of the lowest seed.
 
-mod judged;
+mod evaluation;
 mod totals;
 
-pub use judged::Judged;
-pub use totals::{PerRun, Totals};
+pub use evaluation::Evaluation;
+pub use totals::{PerRunHistograms, Totals};
 
 use crate::jobs::batch::Batch;
 use crate::jobs::seeds::SeedRange;
 use crate::runner::determinism::Difference;
-use crate::why::Story;
+use crate::why::Explanation;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::property::Property;
-use whitewater_scenario::chance::mix;
+use whitewater_scenario::draws::mix;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::{Bound, Expect, Plan};
-use whitewater_sim::administered::Orders;
-use whitewater_sim::expectations::bounded;
+use whitewater_sim::admin_requests::AdminCounts;
+use whitewater_sim::expectations::check_bound;
 use whitewater_sim::internal::ExpectationKind;
-use whitewater_sim::verdict::{Measured, Outcome, Verdict};
+use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
+
+#[doc(hidden)]
+pub use crate::compat::summary::*;
 
 /// The result of a scenario over all its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
-    /// Every run held, and so did the expectations on all runs together.
+pub enum ScenarioStatus {
+    /// Passed: every run passed, and the expectations over all runs were met.
     Held,
     /// An expectation was not met.
     Unmet,
     /// A property was violated.
     Violated,
-    /// Two runs of one seed differ.
+    /// Nondeterministic: two runs of one seed differ.
     Differs,
     /// The system refused every seed that was tried.
     Refused,
-    /// Some runs are missing, and the others held.
+    /// Some runs are missing, and the others passed.
     Unfinished,
 }
 
 /// How often an expectation was met.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Expectation {
-    /// Whether the expectation is about all runs together and not about each run.
+pub struct ExpectationCounts {
+    /// Whether the expectation applies to all runs together rather than to each run.
     pub over_seeds: bool,
     /// The number of runs that met it.
     pub met: u64,
@@ -54,37 +58,37 @@ pub struct Expectation {
     pub first_unmet: Option<u64>,
 }
 
-impl Expectation {
+impl ExpectationCounts {
     /// Adds the results of other runs for the same expectation.
     fn merge(&mut self, other: &Self) {
-        let lower = |mine: Option<u64>, theirs: Option<u64>| mine.into_iter().chain(theirs).min();
+        let min_seed = |a: Option<u64>, b: Option<u64>| a.into_iter().chain(b).min();
         self.met += other.met;
         self.unmet += other.unmet;
-        self.first_met = lower(self.first_met, other.first_met);
-        self.first_unmet = lower(self.first_unmet, other.first_unmet);
+        self.first_met = min_seed(self.first_met, other.first_met);
+        self.first_unmet = min_seed(self.first_unmet, other.first_unmet);
     }
 }
 
-/// The number of runs in which something was found.
+/// The number of runs with a given failure, and the lowest seed among them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct RunCount {
     /// The number of runs.
     pub runs: u64,
     /// The lowest seed among them.
     pub seed: u64,
 }
 
-impl Found {
-    /// Adds this to the counts in `all`.
-    fn add_to<K: Ord>(self, all: &mut BTreeMap<K, Self>, what: K) {
-        let found = all.entry(what).or_insert(Self { runs: 0, seed: self.seed });
-        *found = Self { runs: found.runs + self.runs, seed: found.seed.min(self.seed) };
+impl RunCount {
+    /// Adds this count to the map entry for a key.
+    fn add_to<K: Ord>(self, counts: &mut BTreeMap<K, Self>, key: K) {
+        let count = counts.entry(key).or_insert(Self { runs: 0, seed: self.seed });
+        *count = Self { runs: count.runs + self.runs, seed: count.seed.min(self.seed) };
     }
 }
 
 /// A bound on a quantile of a measured value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limit {
+pub struct QuantileBound {
     /// What is measured.
     pub measure: Measure,
     /// The quantile.
@@ -96,9 +100,9 @@ pub struct Limit {
 /// The results of one scenario over its seeds.
 #[derive(Clone, Debug)]
 pub struct Summary {
-    /// The number of runs that were asked for, without those that [`Summary::skip_runs`] removed.
+    /// The number of requested runs, minus those that [`Summary::skip_runs`] removed.
     pub wanted: u128,
-    /// The number of runs that held.
+    /// The number of runs that passed.
     pub held: u64,
     /// The number of runs with an unmet expectation.
     pub unmet: u64,
@@ -110,20 +114,22 @@ pub struct Summary {
     pub nodes: (u8, u8),
     /// Sums over all runs.
     pub totals: Totals,
-    /// What administrators asked for in all runs. A verdict does not count them, so whoever adds it adds them, too.
-    pub orders: Orders,
+    /// The admin request counts of all runs. They are not part of a verdict, so the caller that adds a
+    /// verdict must add them too.
+    pub orders: AdminCounts,
     /// Values of each run, as histograms.
-    pub per_run: PerRun,
-    /// One number for all digests: the digest of the run if there is only one, otherwise a sum over (seed, digest).
+    pub per_run: PerRunHistograms,
+    /// The combined digest: the run's digest if there is only one, otherwise a sum of hashes of
+    /// (seed, digest).
     pub digest: u64,
     /// The expectations, by their position in the scenario and their text.
-    pub expectations: BTreeMap<(usize, String), Expectation>,
+    pub expectations: BTreeMap<(usize, String), ExpectationCounts>,
     /// All measured values of all runs.
     pub measures: BTreeMap<Measure, Histogram>,
-    /// The bounds on what all runs together measured, by the position of the expectation.
-    pub bounds: BTreeMap<usize, Limit>,
-    /// The violated properties: expected or not, outcome or early.
-    pub found: BTreeMap<Property, Found>,
+    /// The bounds on measurements pooled over all runs, by the position of the expectation.
+    pub bounds: BTreeMap<usize, QuantileBound>,
+    /// The violated safety properties and protocol invariants, whether expected or not.
+    pub found: BTreeMap<Property, RunCount>,
     /// The properties that no run observed.
     pub not_observed: Vec<Property>,
     /// The properties that the system or the user waives. They are not among `not_observed`.
@@ -134,26 +140,26 @@ pub struct Summary {
     /// The verdict on the lowest seed with an unmet expectation and no violation.
     pub missed: Option<Box<Verdict>>,
     /// For each expectation, by its text: the runs without a violation that did not meet it.
-    pub missed_by: BTreeMap<String, Found>,
-    /// The explanations of runs that are shown, by seed, where there are any.
-    pub stories: BTreeMap<u64, Story>,
+    pub missed_by: BTreeMap<String, RunCount>,
+    /// The explanations of the reported failures, by seed.
+    pub stories: BTreeMap<u64, Explanation>,
     /// The number of seeds whose two runs differ.
     pub differing: u64,
     /// The lowest seed whose two runs differ.
     pub difference: Option<Difference>,
     /// The number of runs that were done twice and compared.
     pub repeated: u64,
-    /// The lowest seeds whose runs did not hold, up to the requested number.
+    /// The lowest failing seeds, up to the requested number.
     pub failing: BTreeSet<u64>,
-    /// The verdict, if only one run was asked for.
+    /// The verdict, if only one run was requested.
     pub only: Option<Box<Verdict>>,
 }
 
 impl Summary {
     /// An empty summary for the runs of a batch.
     #[must_use]
-    pub fn of_batch(batch: &Batch<'_>) -> Self {
-        let mut summary = Self::of_plan(batch.seeds, &batch.plan(batch.seeds.first()));
+    pub fn for_batch(batch: &Batch<'_>) -> Self {
+        let mut summary = Self::for_plan(batch.seeds, &batch.plan(batch.seeds.first()));
         summary.waive(&Vec::from_iter(batch.exemptions().waived()));
         summary
     }
@@ -161,9 +167,11 @@ impl Summary {
     /// An empty summary for runs of plans like this one. If there are many seeds, bounds on quantiles apply to the
     /// values of all runs together.
     #[must_use]
-    pub fn of_plan(seeds: SeedRange, plan: &Plan) -> Self {
-        let limit = |(place, expect): (usize, &Expect)| match *expect {
-            Expect::Measured { measure, percent, bound } => Some((place, Limit { measure, percent, bound })),
+    pub fn for_plan(seeds: SeedRange, plan: &Plan) -> Self {
+        let to_bound = |(index, expect): (usize, &Expect)| match *expect {
+            Expect::Measured { measure, percent, bound } => {
+                Some((index, QuantileBound { measure, percent, bound }))
+            }
             Expect::Violates(_)
             | Expect::LeaderWithin(_)
             | Expect::CommittedAtLeast(_)
@@ -171,7 +179,7 @@ impl Summary {
             | Expect::Sometimes(_)
             | Expect::Never(_) => None,
         };
-        let limits = plan.expect.iter().enumerate().filter_map(limit);
+        let limits = plan.expect.iter().enumerate().filter_map(to_bound);
         Self { bounds: limits.filter(|_| plan.free).collect(), ..Self::new(seeds) }
     }
 
@@ -186,8 +194,8 @@ impl Summary {
             refused: None,
             nodes: (u8::MAX, 0),
             totals: Totals::default(),
-            orders: Orders::default(),
-            per_run: PerRun::default(),
+            orders: AdminCounts::default(),
+            per_run: PerRunHistograms::default(),
             digest: 0,
             expectations: BTreeMap::new(),
             measures: BTreeMap::new(),
@@ -216,24 +224,25 @@ impl Summary {
             Outcome::Violated => self.violated += 1,
         }
         self.nodes = (self.nodes.0.min(verdict.nodes), self.nodes.1.max(verdict.nodes));
-        self.keep_unobserved(&verdict.not_observed);
-        self.totals.merge(&Totals::of(&verdict));
+        self.intersect_unobserved(&verdict.not_observed);
+        self.totals.merge(&Totals::from_verdict(&verdict));
         self.per_run.add(&verdict);
+        // Addition is commutative, so the digest does not depend on the order in which runs finish.
         self.digest = match self.wanted {
             1 => verdict.digest,
             _ => self.digest.wrapping_add(mix(verdict.seed, verdict.digest)),
         };
-        for (place, expected) in verdict.expected.iter().enumerate() {
-            self.expect(place, expected, verdict.seed);
+        for (index, expected) in verdict.expected.iter().enumerate() {
+            self.record_expectation(index, expected, verdict.seed);
         }
         for (measure, values) in &verdict.measures {
             self.measures.entry(*measure).or_default().merge(values);
         }
-        self.find(&verdict);
+        self.record_violations(&verdict);
         if outcome == Outcome::Unmet {
-            self.miss(&verdict);
+            self.record_misses(&verdict);
         }
-        self.keep(outcome, verdict);
+        self.keep_example(outcome, verdict);
     }
 
     /// Records that two runs of one seed differ.
@@ -244,66 +253,71 @@ impl Summary {
         }
     }
 
-    /// Records a seed whose run did not hold. Keeps only the `most` lowest seeds.
-    pub fn add_failing(&mut self, seed: u64, most: usize) {
+    /// Records a failing seed. Keeps only the `max` lowest seeds.
+    pub fn add_failing(&mut self, seed: u64, max: usize) {
         self.failing.insert(seed);
-        while self.failing.len() > most {
+        while self.failing.len() > max {
             self.failing.pop_last();
         }
     }
 
     /// Adds the results of other runs of the same scenario. Both summaries must belong to the same set of requested
     /// runs.
-    pub fn merge(&mut self, other: &Self, most_failing: usize) {
+    pub fn merge(&mut self, other: &Self, max_failing: usize) {
         self.held += other.held;
         self.unmet += other.unmet;
         self.violated += other.violated;
-        other.refused.iter().for_each(|why| self.refuse(why.clone()));
+        other.refused.iter().for_each(|reason| self.record_rejection(reason.clone()));
         self.nodes = (self.nodes.0.min(other.nodes.0), self.nodes.1.max(other.nodes.1));
+        // An empty summary lists no unobserved properties and would wrongly clear the intersection.
         if other.totals.runs > 0 {
-            self.keep_unobserved(&other.not_observed);
+            self.intersect_unobserved(&other.not_observed);
         }
         self.totals.merge(&other.totals);
         self.orders.merge(&other.orders);
         self.per_run.merge(&other.per_run);
         self.digest = self.digest.wrapping_add(other.digest);
-        for (what, theirs) in &other.expectations {
-            match self.expectations.get_mut(what) {
-                Some(mine) => mine.merge(theirs),
-                None => _ = self.expectations.insert(what.clone(), theirs.clone()),
+        for (key, counts) in &other.expectations {
+            match self.expectations.get_mut(key) {
+                Some(existing) => existing.merge(counts),
+                None => _ = self.expectations.insert(key.clone(), counts.clone()),
             }
         }
         for (measure, values) in &other.measures {
             self.measures.entry(*measure).or_default().merge(values);
         }
-        other.found.iter().for_each(|(property, found)| found.add_to(&mut self.found, *property));
-        other.missed_by.iter().for_each(|(what, found)| found.add_to(&mut self.missed_by, what.clone()));
+        other.found.iter().for_each(|(property, count)| count.add_to(&mut self.found, *property));
+        other.missed_by.iter().for_each(|(text, count)| count.add_to(&mut self.missed_by, text.clone()));
         self.waive(&other.waived);
-        other.violation.iter().for_each(|verdict| keep_first(&mut self.violation, verdict));
-        other.missed.iter().for_each(|verdict| keep_first(&mut self.missed, verdict));
-        other.stories.iter().for_each(|(seed, story)| _ = self.stories.insert(*seed, story.clone()));
+        other.violation.iter().for_each(|verdict| keep_most_severe(&mut self.violation, verdict));
+        other.missed.iter().for_each(|verdict| keep_most_severe(&mut self.missed, verdict));
+        other
+            .stories
+            .iter()
+            .for_each(|(seed, explanation)| _ = self.stories.insert(*seed, explanation.clone()));
         self.differing += other.differing;
         let differences = self.difference.into_iter().chain(other.difference);
         self.difference = differences.min_by_key(|difference| difference.seed);
         self.repeated += other.repeated;
-        other.failing.iter().for_each(|&seed| self.add_failing(seed, most_failing));
+        other.failing.iter().for_each(|&seed| self.add_failing(seed, max_failing));
         self.only = self.only.take().or_else(|| other.only.clone());
     }
 
-    /// Records properties that the system does not promise.
+    /// Records properties that are waived and therefore not checked.
     pub fn waive(&mut self, properties: &[Property]) {
-        add_new(&mut self.waived, properties);
+        extend_sorted(&mut self.waived, properties);
         self.not_observed.retain(|property| !self.waived.contains(property));
     }
 
     /// Records that the system refused the scenario, or one of its seeds.
-    pub fn refuse(&mut self, why: String) {
+    pub fn record_rejection(&mut self, reason: String) {
         // The smallest reason is kept, so that the order of the runs does not matter.
-        self.refused = self.refused.take().into_iter().chain([why]).min();
+        self.refused = self.refused.take().into_iter().chain([reason]).min();
     }
 
-    /// Stops waiting for this many runs, because the system refused their seeds. Expectations over all seeds are then
-    /// judged on the other runs. Call this after the last verdict was added.
+    /// Removes `count` runs from the requested total, because the system rejected their seeds.
+    /// Expectations over all seeds are then evaluated on the other runs. Call this after the last
+    /// verdict was added.
     pub fn skip_runs(&mut self, count: u128) {
         self.wanted = self.wanted.saturating_sub(count);
     }
@@ -320,7 +334,7 @@ impl Summary {
         let omitted = self
             .expectations
             .iter()
-            .filter(|((_, what), _)| ExpectationKind::of(what) == ExpectationKind::ProbeOmitted);
+            .filter(|((_, text), _)| ExpectationKind::of(text) == ExpectationKind::ProbeOmitted);
         omitted.map(|(_, counts)| counts.met).sum()
     }
 
@@ -336,48 +350,49 @@ impl Summary {
         self.totals.runs > 0 && u128::from(self.totals.runs) == self.wanted
     }
 
-    /// The expectations that at least one run had to meet, and that no run met. They are judged only when all runs are
-    /// done, and never for a single seed.
+    /// The `sometimes` expectations that no run met. They are evaluated only when all runs are done,
+    /// and never for a single seed.
     pub fn never_met(&self) -> impl Iterator<Item = &str> {
-        let judged = self.is_complete() && self.wanted > 1;
-        self.not_yet_met().filter(move |_| judged)
+        let is_evaluated = self.is_complete() && self.wanted > 1;
+        self.not_yet_met().filter(move |_| is_evaluated)
     }
 
     /// The `sometimes` expectations that no run has met so far.
     fn not_yet_met(&self) -> impl Iterator<Item = &str> {
-        let never = |place: &usize, fared: &Expectation| {
-            fared.over_seeds && fared.met == 0 && !self.bounds.contains_key(place)
+        let is_never_met = |index: &usize, counts: &ExpectationCounts| {
+            counts.over_seeds && counts.met == 0 && !self.bounds.contains_key(index)
         };
-        let all = self.expectations.iter().filter(move |((place, _), fared)| never(place, fared));
-        all.map(|((_, what), _)| what.as_str())
+        let never_met =
+            self.expectations.iter().filter(move |((index, _), counts)| is_never_met(index, counts));
+        never_met.map(|((_, text), _)| text.as_str())
     }
 
-    /// The bounds on what all runs together measured, each with the position of its expectation and the result. They
-    /// are judged only when all runs are done.
-    pub fn bounded(&self) -> impl Iterator<Item = (usize, Measured)> {
-        let none = Histogram::default();
-        let judge = move |(&place, limit): (&usize, &Limit)| {
-            let values = self.measures.get(&limit.measure).unwrap_or(&none);
-            (place, bounded(limit.measure, limit.percent, limit.bound, values, true))
+    /// The result of each bound on pooled measurements, with the position of its expectation. Empty
+    /// until all runs are done.
+    pub fn bound_results(&self) -> impl Iterator<Item = (usize, ExpectationResult)> {
+        let empty = Histogram::default();
+        let evaluate = move |(&index, limit): (&usize, &QuantileBound)| {
+            let values = self.measures.get(&limit.measure).unwrap_or(&empty);
+            (index, check_bound(limit.measure, limit.percent, limit.bound, values, true))
         };
-        self.bounds.iter().filter(|_| self.is_complete()).map(judge)
+        self.bounds.iter().filter(|_| self.is_complete()).map(evaluate)
     }
 
-    /// The result of the scenario, however few runs there were. See [`Summary::judged`].
+    /// The status of the scenario, ignoring `min_runs`. See [`Summary::evaluate`].
     #[must_use]
-    pub fn standing(&self) -> Standing {
-        Judged::new(self, 0).standing()
+    pub fn status(&self) -> ScenarioStatus {
+        Evaluation::new(self, 0).status()
     }
 
-    fn expect(&mut self, place: usize, expected: &Measured, seed: u64) {
-        let fresh = Expectation {
+    fn record_expectation(&mut self, index: usize, expected: &ExpectationResult, seed: u64) {
+        let empty = ExpectationCounts {
             over_seeds: expected.over_seeds,
             met: 0,
             unmet: 0,
             first_met: None,
             first_unmet: None,
         };
-        let expectation = self.expectations.entry((place, expected.what.clone())).or_insert(fresh);
+        let expectation = self.expectations.entry((index, expected.what.clone())).or_insert(empty);
         let (count, first) = match expected.held {
             true => (&mut expectation.met, &mut expectation.first_met),
             false => (&mut expectation.unmet, &mut expectation.first_unmet),
@@ -386,49 +401,50 @@ impl Summary {
         *first = Some(first.map_or(seed, |first| first.min(seed)));
     }
 
-    fn find(&mut self, verdict: &Verdict) {
-        for finding in verdict.found() {
-            Found { runs: 1, seed: verdict.seed }.add_to(&mut self.found, finding.property);
+    fn record_violations(&mut self, verdict: &Verdict) {
+        for finding in verdict.violations() {
+            RunCount { runs: 1, seed: verdict.seed }.add_to(&mut self.found, finding.property);
         }
     }
 
-    fn miss(&mut self, verdict: &Verdict) {
+    fn record_misses(&mut self, verdict: &Verdict) {
         for expected in verdict.unmet() {
-            Found { runs: 1, seed: verdict.seed }.add_to(&mut self.missed_by, expected.what.clone());
+            RunCount { runs: 1, seed: verdict.seed }.add_to(&mut self.missed_by, expected.what.clone());
         }
     }
 
-    /// Keeps the properties that further runs did not observe either. Call this before counting those runs.
-    fn keep_unobserved(&mut self, properties: &[Property]) {
+    /// Keeps only the properties that the new runs did not observe either. Call this before counting
+    /// those runs.
+    fn intersect_unobserved(&mut self, properties: &[Property]) {
         if self.totals.runs == 0 {
-            add_new(&mut self.not_observed, properties);
+            extend_sorted(&mut self.not_observed, properties);
         }
         self.not_observed.retain(|property| properties.contains(property) && !self.waived.contains(property));
     }
 
-    /// Keeps the verdict if it is the only one, or the first of its kind.
-    fn keep(&mut self, outcome: Outcome, verdict: Verdict) {
-        let place = match outcome {
+    /// Keeps the verdict if it is the only one, or ranks first among those with its outcome.
+    fn keep_example(&mut self, outcome: Outcome, verdict: Verdict) {
+        let slot = match outcome {
             Outcome::Held => None,
             Outcome::Unmet => Some(&mut self.missed),
             Outcome::Violated => Some(&mut self.violation),
         };
-        place.into_iter().for_each(|place| keep_first(place, &verdict));
+        slot.into_iter().for_each(|slot| keep_most_severe(slot, &verdict));
         if self.wanted == 1 {
             self.only = Some(Box::new(verdict));
         }
     }
 }
 
-/// Adds the properties that are not in the list yet, and keeps its order.
-fn add_new(list: &mut Vec<Property>, properties: &[Property]) {
+/// Adds properties to a list, keeping it sorted and free of duplicates.
+fn extend_sorted(list: &mut Vec<Property>, properties: &[Property]) {
     list.extend(properties);
     list.sort_unstable();
     list.dedup();
 }
 
 /// Keeps the verdict that ranks first: safety violations, then panics, then the lowest seed.
-fn keep_first(kept: &mut Option<Box<Verdict>>, verdict: &Verdict) {
+fn keep_most_severe(kept: &mut Option<Box<Verdict>>, verdict: &Verdict) {
     let rank = |verdict: &Verdict| {
         let worst = verdict.violation.as_ref().map(|finding| finding.property);
         (worst.is_none(), worst == Some(Property::Panicked), verdict.seed)

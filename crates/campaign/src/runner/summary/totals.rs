@@ -3,14 +3,14 @@
 use whitewater_check::markers::Markers;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::Histogram;
-use whitewater_sim::verdict::{Settling, Verdict};
+use whitewater_sim::verdict::{RecoveryOutcome, Verdict};
 
 /// Values that are added up over all runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     /// The number of runs.
     pub runs: u64,
-    /// Events that replicas handled.
+    /// Events that nodes handled.
     pub steps: u64,
     /// Events taken from the event queue.
     pub events: u64,
@@ -22,7 +22,7 @@ pub struct Totals {
     pub families: [u64; Family::COUNT],
     /// Client commands that were applied.
     pub commits: u64,
-    /// The markers that were seen.
+    /// The coverage markers that were reached.
     pub markers: Markers,
     /// Runs that did not settle although they could have made progress.
     pub stalled: u64,
@@ -38,8 +38,8 @@ impl Totals {
         self.events += other.events;
         self.time = self.time.saturating_add(other.time);
         self.faults += other.faults;
-        for (mine, theirs) in self.families.iter_mut().zip(other.families) {
-            *mine += theirs;
+        for (total, count) in self.families.iter_mut().zip(other.families) {
+            *total += count;
         }
         self.commits += other.commits;
         self.markers.merge(&other.markers);
@@ -52,7 +52,7 @@ impl Totals {
         Family::ALL.into_iter().zip(self.families).filter(|(_, count)| *count > 0)
     }
 
-    pub(super) fn of(verdict: &Verdict) -> Self {
+    pub(super) fn from_verdict(verdict: &Verdict) -> Self {
         Self {
             runs: 1,
             steps: u64::from(verdict.steps),
@@ -62,22 +62,22 @@ impl Totals {
             families: verdict.families.map(u64::from),
             commits: verdict.commits,
             markers: verdict.markers,
-            stalled: u64::from(verdict.settling == Settling::Stalled),
-            impossible: u64::from(verdict.settling == Settling::Impossible),
+            stalled: u64::from(verdict.settling == RecoveryOutcome::Stalled),
+            impossible: u64::from(verdict.settling == RecoveryOutcome::Impossible),
         }
     }
 }
 
 /// Values that are kept for each run, as histograms.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PerRun {
-    /// Events handed to replicas.
+pub struct PerRunHistograms {
+    /// Events that nodes handled.
     pub steps: Histogram,
     /// Client commands that were applied.
     pub commits: Histogram,
 }
 
-impl PerRun {
+impl PerRunHistograms {
     /// Adds a run.
     pub(super) fn add(&mut self, verdict: &Verdict) {
         self.steps.add(u64::from(verdict.steps));

@@ -2,28 +2,29 @@
 //! entries more slowly than the leader appends them. No step is blamed for either.
 
 use crate::recording::Moment;
-use crate::why::format::{count, millis};
+use crate::why::explainer::Explainer;
+use crate::why::format::{millis, pluralize};
 use crate::why::priority::Priority;
-use crate::why::slice::Slice;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::decoded::Payload;
-use whitewater_sim::trace::What;
+use whitewater_sim::trace::RecordKind;
 
 /// The trend of a follower is not reported if the leader appended nothing for more than 1/`IDLE_DIVISOR` of
 /// the period.
 const IDLE_DIVISOR: u64 = 4;
 
-impl Slice<'_> {
-    /// Since when a node has had events waiting without a break, if that is longer than an election timeout.
+impl Explainer<'_> {
+    /// The moment since which a node's inbox has been non-empty, if that is longer ago than an election
+    /// timeout.
     pub(in crate::why) fn backlogged_since(&self, node: NodeId, now: Moment) -> Option<Moment> {
-        let lengths = self.film.queue_lengths(node, now);
+        let lengths = self.recording.queue_lengths(node, now);
         let (since, _) = lengths.iter().rev().take_while(|(_, length)| *length > 0).last()?;
-        (self.elapsed(*since, now) > self.film.patience()).then_some(*since)
+        (self.elapsed(*since, now) > self.recording.election_timeout_min()).then_some(*since)
     }
 
-    /// For how long a node had no event waiting, between two moments.
+    /// The total time for which a node's inbox was empty between two moments.
     pub(in crate::why) fn idle_time(&self, node: NodeId, from: Moment, to: Moment) -> Nanos {
-        let lengths = self.film.queue_lengths(node, to);
+        let lengths = self.recording.queue_lengths(node, to);
         let ends = lengths.iter().skip(1).map(|(moment, _)| *moment).chain([to]);
         let busy = lengths.iter().zip(ends).filter(|((_, length), end)| *length > 0 && *end > from);
         let busy: Nanos = busy.map(|((start, _), end)| self.elapsed(from.max(*start), end)).sum();
@@ -31,54 +32,63 @@ impl Slice<'_> {
     }
 
     pub(in crate::why) fn elapsed(&self, from: Moment, to: Moment) -> Nanos {
-        self.film.moments()[to].time.saturating_sub(self.film.moments()[from].time)
+        self.recording.moments()[to].time.saturating_sub(self.recording.moments()[from].time)
     }
 
     /// Reports the events that have been waiting for a node's disk.
-    pub(in crate::why) fn backlog(&mut self, node: NodeId, now: Moment) {
+    pub(in crate::why) fn report_backlog(&mut self, node: NodeId, now: Moment) {
         let Some(since) = self.backlogged_since(node, now) else { return };
-        let Some(&(_, queued)) = self.film.queue_lengths(node, now).last() else { return };
-        let until = self.film.noted(now);
+        let Some(&(_, queued)) = self.recording.queue_lengths(node, now).last() else { return };
+        let until = self.recording.trace_len(now);
         // Events also queue while a node is paused, which has its own line.
-        let is_paused =
-            self.last_record(node, What::Paused, 0, until) > self.last_record(node, What::Resumed, 0, until);
-        if let Some(fsync) = self.last_record(node, What::Syncing, 0, until).filter(|_| !is_paused) {
+        let is_paused = self.last_record(node, RecordKind::Paused, 0, until)
+            > self.last_record(node, RecordKind::Resumed, 0, until);
+        if let Some(fsync) = self.last_record(node, RecordKind::Syncing, 0, until).filter(|_| !is_paused) {
             let text = format!(
                 "{node} waits for an fsync, with {} queued behind it {} later; its queue has not been empty for {}",
-                count(queued as u64, "event", "events"),
-                millis(self.film.moments()[now].time - self.record(fsync).time),
+                pluralize(queued as u64, "event", "events"),
+                millis(self.recording.moments()[now].time - self.record(fsync).time),
                 millis(self.elapsed(since, now))
             );
-            let frame = self.film.frame(node, now);
+            let state = self.recording.state(node, now);
             let text =
-                format!("{text} (commitIndex {}, lastApplied {})", frame.commit_index, frame.last_applied);
-            self.tell_of(Priority::BACKLOG, fsync, "", text);
+                format!("{text} (commitIndex {}, lastApplied {})", state.commit_index, state.last_applied);
+            self.add_line(Priority::BACKLOG, fsync, "", text);
         }
     }
 
     /// Reports a follower whose log grows between two moments, but more slowly than the leader's.
-    pub(in crate::why) fn falls_behind(
+    pub(in crate::why) fn report_slow_follower(
         &mut self,
         leader: NodeId,
         follower: NodeId,
         from: Moment,
         to: Moment,
     ) {
-        let film = self.film;
-        let same_life = |node| film.reel(node).since(to, |it| it.up && it.life == film.frame(node, to).life);
-        let Some((first, second)) = same_life(leader).zip(same_life(follower)) else { return };
-        let leads = film.reel(leader).since(to, |it| it.term == film.frame(leader, to).term).unwrap_or(to);
-        let start = from.max(first).max(second).max(leads);
+        let recording = self.recording;
+        let up_since = |node| {
+            recording
+                .history(node)
+                .true_since(to, |state| state.up && state.life == recording.state(node, to).life)
+        };
+        let Some((leader_up, follower_up)) = up_since(leader).zip(up_since(follower)) else { return };
+        let term_start = recording
+            .history(leader)
+            .true_since(to, |state| state.term == recording.state(leader, to).term)
+            .unwrap_or(to);
+        let start = from.max(leader_up).max(follower_up).max(term_start);
         // The log of a node is known once its first step has ended.
         let Some(from) = self.steps_of(follower).find(|moment| (start..to).contains(moment)) else { return };
         let Some(to) = self.steps_of(follower).rev().find(|moment| *moment <= to) else { return };
-        let last = |node, moment| film.frame(node, moment).last_index;
+        let last = |node, moment| recording.state(node, moment).last_index;
         let growth = |node| last(node, to).saturating_sub(last(node, from));
-        let arrivals = self.records(film.noted(from), film.noted(to)).filter(|(_, it)| {
-            (it.node, it.peer) == (follower, leader) && matches!(it.what, What::Received(_))
-        });
-        let sizes = arrivals.filter_map(|(_, it)| {
-            let Payload::AppendEntries { entries: entries @ 1.., .. } = it.event().payload()? else {
+        let arrivals =
+            self.records(recording.trace_len(from), recording.trace_len(to)).filter(|(_, record)| {
+                (record.node, record.peer) == (follower, leader)
+                    && matches!(record.what, RecordKind::Received(_))
+            });
+        let sizes = arrivals.filter_map(|(_, record)| {
+            let Payload::AppendEntries { entries: entries @ 1.., .. } = record.event().payload()? else {
                 return None;
             };
             Some(u64::from(entries))
@@ -95,7 +105,10 @@ impl Slice<'_> {
             return;
         }
         // Once the clients have stopped, even a slow follower gains on the leader.
-        let idle = film.reel(leader).since(to, |it| it.last_index == last(leader, to)).unwrap_or(to);
+        let idle = recording
+            .history(leader)
+            .true_since(to, |state| state.last_index == last(leader, to))
+            .unwrap_or(to);
         let trend = if self.elapsed(idle, to) > self.elapsed(from, to) / IDLE_DIVISOR {
             ""
         } else {
@@ -104,12 +117,12 @@ impl Slice<'_> {
         let text = format!(
             "{follower} is {} behind {leader}{trend}: in {} it gained {} from {batches} AppendEntries \
              of at most {}, while {leader} appended {}",
-            count(behind, "entry", "entries"),
+            pluralize(behind, "entry", "entries"),
             millis(self.elapsed(from, to)),
             growth(follower),
-            count(largest, "entry", "entries"),
+            pluralize(largest, "entry", "entries"),
             growth(leader)
         );
-        self.tell(Priority::BACKLOG, follower, to, "", text);
+        self.add_step_line(Priority::BACKLOG, follower, to, "", text);
     }
 }

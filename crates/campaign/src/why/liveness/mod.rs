@@ -13,10 +13,10 @@
 
 mod backlog;
 pub(super) mod expectations;
+mod no_leader;
 mod rejections;
-mod removed;
+mod removed_node;
 mod settle;
 mod stalled;
 mod stuck_exchanges;
 mod stuck_requests;
-mod unelected;

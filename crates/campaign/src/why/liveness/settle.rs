@@ -1,28 +1,32 @@
 //! Shows what the simulator itself did in the settle phase: it ends the faults, and its recovery check crashes nodes.
 
-use crate::why::format::list;
+use crate::why::explainer::Explainer;
+use crate::why::format::join_list;
 use crate::why::priority::Priority;
-use crate::why::slice::Slice;
 use whitewater_check::observe::Role;
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
-impl Slice<'_> {
+impl Explainer<'_> {
     /// The position at which the settle phase began.
     pub(in crate::why) fn settle_start(&self) -> Option<usize> {
-        self.records(0, usize::MAX).rfind(|(_, record)| record.what == What::Settling).map(|(place, _)| place)
+        self.records(0, usize::MAX)
+            .rfind(|(_, record)| record.what == RecordKind::Settling)
+            .map(|(pos, _)| pos)
     }
 
     /// Adds the start of the settle phase, with the nodes that ran once it had restarted them.
-    pub(in crate::why) fn faults_end(&mut self, start: usize) {
+    pub(in crate::why) fn add_settle_start(&mut self, start: usize) {
         let time = self.record(start).time;
-        let until = self.film.tape().records().partition_point(|record| record.time <= time);
-        let last = |node, what| self.last_record(node, what, 0, until);
-        let up = self.all().filter(|node| last(*node, What::Started) > last(*node, What::Crashed));
-        self.tell_of(
+        let until = self.recording.trace().records().partition_point(|record| record.time <= time);
+        let last = |node, kind| self.last_record(node, kind, 0, until);
+        let up = self
+            .node_ids()
+            .filter(|node| last(*node, RecordKind::Started) > last(*node, RecordKind::Crashed));
+        self.add_line(
             Priority::FAULTS_END,
             start,
             "§5.6",
-            format!("fault injection ends (running: {})", list(up)),
+            format!("fault injection ends (running: {})", join_list(up)),
         );
     }
 
@@ -32,30 +36,40 @@ impl Slice<'_> {
         if self.settle_start().is_none_or(|start| crash < start) {
             return false;
         }
-        let own = || self.film.tape().of_step(step).filter(|(place, it)| *place < crash && it.node == node);
-        let halted = own().any(|(_, record)| record.what == What::Halted);
-        // A fault that waits for a node's next write or message may strike late, and then cuts a step short.
-        let has_ended = self.film.moments()[self.film.end_of(step, node)].ended == Some((step, node));
-        let is_waiting = own().last().is_some_and(|(_, it)| it.time < time || it.what == What::Syncing);
+        let step_records = || {
+            self.recording
+                .trace()
+                .step_records(step)
+                .filter(|(pos, record)| *pos < crash && record.node == node)
+        };
+        let halted = step_records().any(|(_, record)| record.what == RecordKind::Halted);
+        // A crash that waits for a node's next write or message may fire late, and interrupts a step.
+        let has_ended =
+            self.recording.moments()[self.recording.step_end(step, node)].ended == Some((step, node));
+        let is_waiting = step_records()
+            .last()
+            .is_some_and(|(_, record)| record.time < time || record.what == RecordKind::Syncing);
         !halted && (has_ended || is_waiting)
     }
 
     /// The crashes that the recovery check caused.
     fn recovery_crashes(&self) -> Vec<usize> {
         let later = self.records(self.settle_start().unwrap_or(usize::MAX), usize::MAX);
-        let crashes = later.filter(|(_, record)| record.what == What::Crashed).map(|(place, _)| place);
+        let crashes = later.filter(|(_, record)| record.what == RecordKind::Crashed).map(|(pos, _)| pos);
         crashes.filter(|crash| self.is_recovery_crash(*crash)).collect()
     }
 
     /// Returns true if the node that crashes at this position was leader.
     pub(in crate::why) fn was_leader(&self, crash: usize) -> bool {
         let node = self.record(crash).node;
-        let changes = |record: &Record| matches!(record.what, What::Became(_) | What::Started);
-        let last = self.records(0, crash).rfind(|(_, record)| record.node == node && changes(record));
-        last.is_some_and(|(_, record)| record.what == What::Became(Role::Leader))
+        let changes_role =
+            |record: &Record| matches!(record.what, RecordKind::Became(_) | RecordKind::Started);
+        let last = self.records(0, crash).rfind(|(_, record)| record.node == node && changes_role(record));
+        last.is_some_and(|(_, record)| record.what == RecordKind::Became(Role::Leader))
     }
 
-    /// The last crash by the recovery check. The cluster had caught up then, so earlier trouble was resolved.
+    /// The last crash by the recovery check. The cluster had caught up by then, so earlier problems
+    /// were resolved.
     pub(in crate::why) fn last_recovery_crash(&self) -> Option<usize> {
         // A crash that comes with the start of the phase precedes any check of the cluster.
         let start = self.record(self.settle_start()?).time;
@@ -65,9 +79,9 @@ impl Slice<'_> {
     /// Adds the recovery check's crashes of leaders, and of the nodes that are down at the end.
     pub(in crate::why) fn show_recovery_crashes(&mut self) {
         for crash in self.recovery_crashes() {
-            let restart = self.first_record(self.record(crash).node, What::Started, crash, usize::MAX);
+            let restart = self.first_record(self.record(crash).node, RecordKind::Started, crash, usize::MAX);
             if restart.is_none() || self.was_leader(crash) {
-                self.crash(Priority::RECOVERY_CRASH, crash, None);
+                self.add_crash(Priority::RECOVERY_CRASH, crash, None);
             }
         }
     }

@@ -1,59 +1,65 @@
 //! Explains which configuration a node used (§6, thesis §4.1), and where it came from.
 
 use crate::recording::Moment;
-use crate::why::format::{commas, nodes, shortfall};
+use crate::why::explainer::{Explainer, Topic};
+use crate::why::format::{comma_separated, format_nodes, format_shortfall};
 use crate::why::priority::Priority;
-use crate::why::quorums::Quorum;
-use crate::why::slice::{Slice, Topic};
+use crate::why::quorums::QuorumKind;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId};
-use whitewater_sim::administered::Administered;
+use whitewater_sim::admin_requests::AdminEvent;
 
-impl Slice<'_> {
-    /// The nodes that a quorum was counted from, such as `(votes: n1, n3)`. Names the configuration and its
-    /// source, unless all nodes are voters.
-    pub(in crate::why) fn tally(
+impl Explainer<'_> {
+    /// Describes the nodes counted towards a quorum, such as `(votes: n1, n3)`. Also names the
+    /// configuration and its source, unless all nodes are voters.
+    pub(in crate::why) fn describe_tally(
         &self,
-        quorum: Quorum,
+        quorum: QuorumKind,
         noun: &str,
         (node, moment): (NodeId, Moment),
         members: Membership,
         agreed: u64,
     ) -> String {
-        let is_default = members == Membership::of_first(self.film.nodes().into());
-        let names = commas(agreed);
-        let used = || self.sourced(node, members, moment);
+        let is_default = members == Membership::of_first(self.recording.nodes().into());
+        let names = comma_separated(agreed);
+        let config = || self.describe_config(node, members, moment);
         match (self.is_quorum(quorum, members, agreed), is_default) {
             (true, true) => format!("({noun}: {names})"),
-            (true, false) => format!("({noun}: {names}; {})", used()),
+            (true, false) => format!("({noun}: {names}; {})", config()),
             (false, _) if agreed == 0 => format!("with no {noun}"),
             (false, true) => {
-                format!("with only {} of {} {noun} ({names})", agreed.count_ones(), self.film.nodes())
+                format!("with only {} of {} {noun} ({names})", agreed.count_ones(), self.recording.nodes())
             }
             (false, false) => {
-                format!("without a quorum ({noun}: {names}; {}; {})", shortfall(members, agreed), used())
+                format!(
+                    "without a quorum ({noun}: {names}; {}; {})",
+                    format_shortfall(members, agreed),
+                    config()
+                )
             }
         }
     }
 
     /// The configuration in which a node was elected, or committed, in the step that ended at this moment. A
     /// configuration that the step adopted counts only if it makes `agreed` a quorum.
-    pub(in crate::why) fn decided_in(
+    pub(in crate::why) fn deciding_config(
         &self,
-        quorum: Quorum,
+        quorum: QuorumKind,
         node: NodeId,
         moment: Moment,
         agreed: u64,
     ) -> Membership {
-        let members = self.members(quorum, node, moment, agreed);
-        self.began_in(node, moment).filter(|_| !self.is_quorum(quorum, members, agreed)).unwrap_or(members)
+        let members = self.counting_config(quorum, node, moment, agreed);
+        self.config_before_step(node, moment)
+            .filter(|_| !self.is_quorum(quorum, members, agreed))
+            .unwrap_or(members)
     }
 
-    /// Like `decided_in`, for the commit of an index. Committing a configuration entry may lead to the next
-    /// configuration in the same step (§6), which had no say in the entries up to that one.
-    pub(in crate::why) fn committed_in(
+    /// Like `deciding_config`, for the commit of an index. Committing a configuration entry may activate the
+    /// next configuration in the same step (§6), which does not apply to the entries up to that one.
+    pub(in crate::why) fn commit_config(
         &self,
         node: NodeId,
         index: Index,
@@ -61,101 +67,107 @@ impl Slice<'_> {
         copies: u64,
     ) -> Membership {
         let before = moment.saturating_sub(1);
-        let [old, new] = [before, moment].map(|moment| self.film.frame(node, moment).commit_index);
-        let pending = self.configurations(node, before).into_iter().find(|(at, _)| *at > old);
-        let precedes = pending.is_some_and(|(at, _)| (index..=new).contains(&at));
-        self.began_in(node, moment)
+        let [old, new] = [before, moment].map(|moment| self.recording.state(node, moment).commit_index);
+        let pending =
+            self.config_entries(node, before).into_iter().find(|(entry_index, _)| *entry_index > old);
+        let precedes = pending.is_some_and(|(entry_index, _)| (index..=new).contains(&entry_index));
+        self.config_before_step(node, moment)
             .filter(|_| precedes)
-            .unwrap_or_else(|| self.decided_in(Quorum::Commit, node, moment, copies))
+            .unwrap_or_else(|| self.deciding_config(QuorumKind::Commit, node, moment, copies))
     }
 
-    /// The configuration in which a step began. `None` for a restart or an administrator's request, which
-    /// set the configuration before the node counts.
-    fn began_in(&self, node: NodeId, moment: Moment) -> Option<Membership> {
-        let before = self.film.frame(node, moment.saturating_sub(1));
-        let (_, event) = self.film.event(node, moment)?;
-        (before.up && Administered::of(event).is_none()).then_some(before.members)
+    /// The node's configuration at the start of a step. `None` for a restart or an admin request, which
+    /// set the configuration before any quorum is counted.
+    fn config_before_step(&self, node: NodeId, moment: Moment) -> Option<Membership> {
+        let before = self.recording.state(node, moment.saturating_sub(1));
+        let (_, event) = self.recording.step_event(node, moment)?;
+        (before.up && AdminEvent::of(event).is_none()).then_some(before.members)
     }
 
     /// A configuration with its source, such as `voters {n1, n2} from entry 7`.
-    pub(in crate::why) fn sourced(&self, node: NodeId, members: Membership, moment: Moment) -> String {
-        let covered = self.film.frame(node, moment).covered;
-        match self.source(node, members, moment) {
+    pub(in crate::why) fn describe_config(
+        &self,
+        node: NodeId,
+        members: Membership,
+        moment: Moment,
+    ) -> String {
+        let covered = self.recording.state(node, moment).covered;
+        match self.config_source(node, members, moment) {
             Some(index) if index <= covered => format!("{members} from its snapshot at index {covered}"),
             Some(index) => format!("{members} from entry {index}"),
-            None if members.everybody() == 0 => "an empty configuration".to_owned(),
+            None if members.all_nodes() == 0 => "an empty configuration".to_owned(),
             None if self.is_initial(members) => format!("initial {members}"),
             None => members.to_string(),
         }
     }
 
     /// Says that a node is not a voter, and in which configuration.
-    pub(in crate::why) fn non_voter(&self, node: NodeId, moment: Moment) -> String {
-        let members = self.film.frame(node, moment).members;
-        let unused = self.configuration(node, Index::MAX, moment).filter(|(_, latest)| *latest != members);
+    pub(in crate::why) fn describe_non_voter(&self, node: NodeId, moment: Moment) -> String {
+        let members = self.recording.state(node, moment).members;
+        let unused = self.latest_config(node, Index::MAX, moment).filter(|(_, latest)| *latest != members);
         let unused = unused.map(|(index, latest)| format!("; it has not adopted entry {index} ({latest})"));
-        let used = self.sourced(node, members, moment);
-        format!("{node} is not a voter in its own configuration: {used}{}", unused.unwrap_or_default())
+        let config = self.describe_config(node, members, moment);
+        format!("{node} is not a voter in its own configuration: {config}{}", unused.unwrap_or_default())
     }
 
     /// The entry that a node took a configuration from. The same configuration may occur more than once.
-    fn source(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
-        let all = self.configurations(node, moment);
-        let commit = self.film.frame(node, moment).commit_index;
-        let mut equal = all.iter().rev().filter(|(_, other)| *other == members).map(|(index, _)| *index);
+    fn config_source(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
+        let configs = self.config_entries(node, moment);
+        let commit = self.recording.state(node, moment).commit_index;
+        let mut equal = configs.iter().rev().filter(|(_, other)| *other == members).map(|(index, _)| *index);
         equal.find(|index| *index <= commit || self.adopts_on_append() || !self.is_initial(members))
     }
 
     /// Returns true if a node began the run with this configuration.
     pub(super) fn is_initial(&self, members: Membership) -> bool {
-        self.all().any(|node| self.initial(node) == members)
+        self.node_ids().any(|node| self.initial_config(node) == members)
     }
 
-    pub(super) fn initial(&self, node: NodeId) -> Membership {
-        self.film.frame(node, self.steps_of(node).next().unwrap_or(0)).members
+    pub(super) fn initial_config(&self, node: NodeId) -> Membership {
+        self.recording.state(node, self.steps_of(node).next().unwrap_or(0)).members
     }
 
     /// The configuration entries in a node's log, including those that its snapshot covers.
-    pub(in crate::why) fn configurations(&self, node: NodeId, moment: Moment) -> Vec<(Index, Membership)> {
-        let log = (1..).zip(self.film.reel(node).memory.whole(moment));
-        log.filter_map(|(index, entry)| Some((index, Membership::of(entry.command?)?))).collect()
+    pub(in crate::why) fn config_entries(&self, node: NodeId, moment: Moment) -> Vec<(Index, Membership)> {
+        let log = (1..).zip(self.recording.history(node).memory.entries_at(moment));
+        log.filter_map(|(index, entry)| Some((index, Membership::from_command(entry.command?)?))).collect()
     }
 
     /// The last configuration entry in a node's log, up to an index.
-    pub(in crate::why) fn configuration(
+    pub(in crate::why) fn latest_config(
         &self,
         node: NodeId,
         last: Index,
         moment: Moment,
     ) -> Option<(Index, Membership)> {
-        self.configurations(node, moment).into_iter().rfind(|(index, _)| *index <= last)
+        self.config_entries(node, moment).into_iter().rfind(|(index, _)| *index <= last)
     }
 
     /// Explains the configuration in which a node counted a quorum in the step that ended at this moment.
-    pub(in crate::why) fn counted_in(
+    pub(in crate::why) fn explain_quorum_config(
         &mut self,
-        quorum: Quorum,
+        quorum: QuorumKind,
         node: NodeId,
         moment: Moment,
         members: Membership,
         agreed: u64,
     ) {
         let before = moment.saturating_sub(1);
-        self.configured.push((node, before));
-        if let Some(index) = self.source(node, members, before) {
-            self.proposed(node, index, before);
+        self.configs_to_check.push((node, before));
+        if let Some(index) = self.config_source(node, members, before) {
+            self.add_config_append(node, index, before);
         }
-        let frame = self.film.frame(node, before);
-        let all = self.configurations(node, before);
-        let Some(&(index, latest)) = all.last().filter(|(_, latest)| *latest != frame.members) else {
+        let state = self.recording.state(node, before);
+        let configs = self.config_entries(node, before);
+        let Some(&(index, latest)) = configs.last().filter(|(_, latest)| *latest != state.members) else {
             return;
         };
         let text = format!(
             "{node} is not using the latest configuration in its log, entry {index} ({latest}); \
              it has applied up to index {}",
-            frame.last_applied
+            state.last_applied
         );
-        self.tell(
+        self.add_step_line(
             Priority::SUPERSEDED_CONFIGURATION,
             node,
             moment,
@@ -164,50 +176,52 @@ impl Slice<'_> {
         );
         // A design that adopts configurations when it applies them may lag by one entry. A second entry
         // proves that the first is committed.
-        if let [.., (previous, committed), _] = all[..]
+        if let [.., (previous, committed), _] = configs[..]
             && !self.is_quorum(quorum, committed, agreed)
             && !self.is_quorum(quorum, latest, agreed)
-            && self.source(node, members, before).is_none_or(|used| used < previous)
+            && self.config_source(node, members, before).is_none_or(|source| source < previous)
         {
-            self.restart(node, self.film.noted(moment));
+            self.add_restart(node, self.recording.trace_len(moment));
             let text = format!(
                 "{text}, and neither entry {previous} nor entry {index} makes {} a quorum",
-                nodes(agreed)
+                format_nodes(agreed)
             );
-            self.lagging.get_or_insert((node, moment, text));
+            self.stale_config_quorum.get_or_insert((node, moment, text));
         }
     }
 
     /// Adds the step in which a leader appended the configuration entry that `holder` has at an index.
-    pub(in crate::why) fn proposed(&mut self, holder: NodeId, index: Index, until: Moment) {
-        let film = self.film;
-        let Some(entry) = film.entry(holder, index, until) else { return };
-        let appended = self.all().find_map(|node| {
-            let mut moments = film.reel(node).memory.changes.iter().filter(|change| change.from <= index);
+    pub(in crate::why) fn add_config_append(&mut self, holder: NodeId, index: Index, until: Moment) {
+        let recording = self.recording;
+        let Some(entry) = recording.entry(holder, index, until) else { return };
+        let appended = self.node_ids().find_map(|node| {
+            let mut changes =
+                recording.history(node).memory.changes.iter().filter(|change| change.from <= index);
             let change =
-                moments.find(|change| change.entries.get((index - change.from) as usize) == Some(&entry))?;
-            let frame = film.frame(node, change.moment);
-            (frame.role == Role::Leader && frame.term == entry.term).then_some((node, change.moment))
+                changes.find(|change| change.entries.get((index - change.from) as usize) == Some(&entry))?;
+            let state = recording.state(node, change.moment);
+            (state.role == Role::Leader && state.term == entry.term).then_some((node, change.moment))
         });
-        let Some(((node, moment), members)) = appended.zip(entry.command.and_then(Membership::of)) else {
+        let Some(((node, moment), members)) = appended.zip(entry.command.and_then(Membership::from_command))
+        else {
             return;
         };
-        let commit = film.frame(node, moment).commit_index;
-        let pending = self.configuration(node, index - 1, moment).filter(|(earlier, old)| {
+        let commit = recording.state(node, moment).commit_index;
+        let pending = self.latest_config(node, index - 1, moment).filter(|(earlier, old)| {
             let kept = [(members.outgoing, members.voters), (0, members.outgoing)];
             *earlier > commit && !kept.contains(&(old.outgoing, old.voters))
         });
         let text = format!("{node} appends entry {index} ({members})");
-        match pending.filter(|_| !film.evidence(Property::OneChangeAtATime).is_empty()) {
+        match pending.filter(|_| !recording.evidence(Property::OneChangeAtATime).is_empty()) {
             Some((earlier, old)) => {
                 let text = format!(
                     "{text} before the previous configuration, entry {earlier} ({old}), is committed \
                      (commitIndex {commit})"
                 );
-                self.accuse(node, moment, "thesis §4.1", (Topic::Log, text));
-                self.proposed(node, earlier, moment);
+                self.blame_step(node, moment, "thesis §4.1", (Topic::Log, text));
+                self.add_config_append(node, earlier, moment);
             }
-            None => self.tell(
+            None => self.add_step_line(
                 Priority::CONFIGURATION_ENTRY,
                 node,
                 moment,

@@ -1,107 +1,126 @@
 //! Explains a read that is never answered on a healthy cluster.
 
-use crate::recording::tape::{is_sent, receives, sends};
-use crate::why::format::{kind, occasion};
+use crate::recording::indexed_trace::{is_sent, receives, sends};
+use crate::why::explainer::{Explainer, Topic};
+use crate::why::format::{format_trigger, message_name};
 use crate::why::priority::Priority;
-use crate::why::quorums::Quorum;
-use crate::why::slice::{Slice, Topic};
+use crate::why::quorums::QuorumKind;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
-use whitewater_sim::trace::{Record, What};
+use whitewater_sim::trace::{Record, RecordKind};
 
-const READ: &str = "thesis §6.4";
+const READ_SECTION: &str = "thesis §6.4";
 
-impl Slice<'_> {
-    pub(in crate::why) fn stuck_read(&mut self, node: NodeId, since: usize) {
-        let own = |from| self.records(from, usize::MAX).filter(move |(_, record)| record.node == node);
-        let unanswered = own(since).find(|(place, read)| {
+impl Explainer<'_> {
+    pub(in crate::why) fn check_stuck_read(&mut self, node: NodeId, since: usize) {
+        let node_records =
+            |from| self.records(from, usize::MAX).filter(move |(_, record)| record.node == node);
+        let unanswered = node_records(since).find(|(pos, read)| {
             let answers = |reply: &Record| {
-                reply.what == What::Replied && reply.event().request() == read.event().request()
+                reply.what == RecordKind::Replied && reply.event().request() == read.event().request()
             };
-            read.what == What::Requested && !own(*place).any(|(_, reply)| answers(reply))
+            read.what == RecordKind::Requested && !node_records(*pos).any(|(_, reply)| answers(reply))
         });
-        let Some((place, read)) = unanswered.and_then(|(place, read)| Some((place, read.event().request()?)))
+        let Some((pos, read)) = unanswered.and_then(|(pos, read)| Some((pos, read.event().request()?)))
         else {
             return;
         };
-        self.tell_of(Priority::REQUEST, place, "", (Topic::Start, format!("{node} receives read {read}")));
-        let leads = self.film.frame(node, self.film.before(place)).role == Role::Leader;
-        let asked = if leads { Some(place) } else { self.forwarded(place, usize::MAX) };
-        let Some(asked) = asked else {
-            return self.accuse_at(place, READ, format!("{node} neither serves nor forwards read {read}"));
+        self.add_line(Priority::REQUEST, pos, "", (Topic::Start, format!("{node} receives read {read}")));
+        let is_leader = self.recording.state(node, self.recording.moment_before(pos)).role == Role::Leader;
+        let arrival_pos = if is_leader { Some(pos) } else { self.forwarded_read_pos(pos, usize::MAX) };
+        let Some(arrival_pos) = arrival_pos else {
+            return self.blame_at(
+                pos,
+                READ_SECTION,
+                format!("{node} neither serves nor forwards read {read}"),
+            );
         };
-        let request = self.record(asked);
-        if let Some(replied) = self.read_index(asked, usize::MAX).filter(|_| !leads) {
-            let mut later = self.records(replied, usize::MAX).map(|(place, _)| place);
+        let request = self.record(arrival_pos);
+        if let Some(replied) = self.read_index_reply_pos(arrival_pos, usize::MAX).filter(|_| !is_leader) {
+            let mut later = self.records(replied, usize::MAX).map(|(pos, _)| pos);
             let arrival =
-                later.find(|place| self.film.tape().sender(*place) == Some(replied)).unwrap_or(place);
+                later.find(|pos| self.recording.trace().send_pos(*pos) == Some(replied)).unwrap_or(pos);
             let text =
-                format!("{node} does not serve read {read}{} or later", occasion(self.record(arrival)));
-            return self.accuse_at(arrival, READ, text);
+                format!("{node} does not serve read {read}{} or later", format_trigger(self.record(arrival)));
+            return self.blame_at(arrival, READ_SECTION, text);
         }
-        let what = if leads { format!("read {read}") } else { format!("{node}'s {}", kind(request)) };
-        self.unanswered_read(asked, &what);
+        let subject =
+            if is_leader { format!("read {read}") } else { format!("{node}'s {}", message_name(request)) };
+        self.check_unanswered_read(arrival_pos, &subject);
     }
 
     /// A leader must start a quorum check for a read, and reply when it succeeds.
-    fn unanswered_read(&mut self, asked: usize, what: &str) {
-        let Record { node, step, .. } = *self.record(asked);
-        let mut replies = self.records(asked, usize::MAX).filter(|(_, reply)| {
-            let request = || self.film.tape().event(reply.cause).map(|(_, request)| request.cause);
-            reply.node == node && matches!(reply.what, What::Received(_)) && request() == Some(step)
+    fn check_unanswered_read(&mut self, arrival_pos: usize, subject: &str) {
+        let Record { node, step, .. } = *self.record(arrival_pos);
+        let mut replies = self.records(arrival_pos, usize::MAX).filter(|(_, reply)| {
+            let request = || self.recording.trace().step_start(reply.cause).map(|(_, request)| request.cause);
+            reply.node == node && matches!(reply.what, RecordKind::Received(_)) && request() == Some(step)
         });
-        if let Some((place, _)) = replies.find(|(place, _)| self.is_confirmed(asked, *place)) {
-            self.accuse_at(place, READ, format!("{node} has heard from a quorum but never answers {what}"));
-        } else if !self.film.tape().of_step(step).any(|(_, record)| matches!(record.what, What::Sent(_))) {
-            if let Some(round) = self.open_round(asked) {
-                return self.unrepeated_round(round, asked, what);
+        if let Some((pos, _)) = replies.find(|(pos, _)| self.is_confirmed(arrival_pos, *pos)) {
+            self.blame_at(
+                pos,
+                READ_SECTION,
+                format!("{node} has heard from a quorum but never answers {subject}"),
+            );
+        } else if !self
+            .recording
+            .trace()
+            .step_records(step)
+            .any(|(_, record)| matches!(record.what, RecordKind::Sent(_)))
+        {
+            if let Some(round) = self.pending_quorum_check(arrival_pos) {
+                return self.check_quorum_check_retry(round, arrival_pos, subject);
             }
-            self.accuse_at(
-                asked,
-                READ,
-                format!("{node} starts no quorum check for {what} and never answers it"),
+            self.blame_at(
+                arrival_pos,
+                READ_SECTION,
+                format!("{node} starts no quorum check for {subject} and never answers it"),
             );
         }
     }
 
     /// The position of the last Heartbeat that a leader sent in its term before a read arrived, if no quorum
     /// had replied to the Heartbeats of that step. The read may wait for that quorum check to end.
-    fn open_round(&self, asked: usize) -> Option<usize> {
-        let node = self.record(asked).node;
-        let frame = self.film.frame(node, self.film.before(asked));
-        let own = |from| {
-            let records = self.records(from, asked);
-            records.filter(move |(_, it)| it.node == node && Term::from(it.term) == frame.term)
+    fn pending_quorum_check(&self, arrival_pos: usize) -> Option<usize> {
+        let node = self.record(arrival_pos).node;
+        let state = self.recording.state(node, self.recording.moment_before(arrival_pos));
+        let node_records = |from| {
+            let records = self.records(from, arrival_pos);
+            records.filter(move |(_, other)| other.node == node && Term::from(other.term) == state.term)
         };
-        let (round, sent) = own(0).rfind(|(_, record)| sends(record, "Heartbeat"))?;
-        let replies = own(round).filter(|(_, reply)| {
-            let request = || self.film.tape().event(reply.cause).map(|(_, request)| request.cause);
+        let (round, sent) = node_records(0).rfind(|(_, record)| sends(record, "Heartbeat"))?;
+        let replies = node_records(round).filter(|(_, reply)| {
+            let request = || self.recording.trace().step_start(reply.cause).map(|(_, request)| request.cause);
             receives(reply, "HeartbeatReply") && request() == Some(sent.step)
         });
         let heard = replies.fold(node.bit(), |set, (_, reply)| set | reply.peer.bit());
-        (!self.is_quorum(Quorum::Commit, frame.members, heard)).then_some(round)
+        (!self.is_quorum(QuorumKind::Commit, state.members, heard)).then_some(round)
     }
 
     /// Messages may be lost, so a leader must repeat a quorum check that a read waits for.
-    fn unrepeated_round(&mut self, round: usize, asked: usize, what: &str) {
-        let (tape, Record { node, step, .. }) = (self.film.tape(), *self.record(round));
-        let text = format!("{node} sends a Heartbeat that no quorum has answered when {what} arrives");
-        self.tell_of(Priority::REQUEST_OBSTACLE, round, READ, text);
+    fn check_quorum_check_retry(&mut self, round: usize, arrival_pos: usize, subject: &str) {
+        let (trace, Record { node, step, .. }) = (self.recording.trace(), *self.record(round));
+        let text = format!("{node} sends a Heartbeat that no quorum has answered when {subject} arrives");
+        self.add_line(Priority::REQUEST_OBSTACLE, round, READ_SECTION, text);
         let mut later = self
-            .records(asked, usize::MAX)
+            .records(arrival_pos, usize::MAX)
             .filter(|(_, record)| record.node == node)
-            .take_while(|(_, record)| !matches!(record.what, What::Became(_) | What::Crashed));
+            .take_while(|(_, record)| !matches!(record.what, RecordKind::Became(_) | RecordKind::Crashed));
         // A system may have several timers. One that sends nothing is not its heartbeat timer.
-        let beats = |record: &Record| {
-            record.what == What::Interval && tape.of_step(record.step).any(|(_, it)| is_sent(it))
+        let is_heartbeat_timer = |record: &Record| {
+            record.what == RecordKind::Interval
+                && trace.step_records(record.step).any(|(_, other)| is_sent(other))
         };
-        let Some((timer, _)) = later.find(|(_, record)| beats(record)) else { return };
-        if !self.records(asked, usize::MAX).any(|(_, it)| it.node == node && sends(it, "Heartbeat")) {
+        let Some((timer, _)) = later.find(|(_, record)| is_heartbeat_timer(record)) else { return };
+        if !self
+            .records(arrival_pos, usize::MAX)
+            .any(|(_, other)| other.node == node && sends(other, "Heartbeat"))
+        {
             let text = format!(
                 "{node} does not repeat the Heartbeat of step {step} on this or any later timer, and never \
-                 answers {what}"
+                 answers {subject}"
             );
-            self.accuse_at(timer, READ, text);
+            self.blame_at(timer, READ_SECTION, text);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! An acknowledged membership change is committed, and stays durable on a quorum (thesis §4.1).
 
-use crate::checkers::commit_durability::holders;
-use crate::checkers::membership::configuration_use::Lineage;
+use crate::checkers::commit_durability::durable_holders;
+use crate::checkers::membership::configuration_use::ConfigHistory;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::internal::exercised::Check;
@@ -21,7 +21,7 @@ pub(crate) struct AcknowledgedChanges {
     highest: Option<(Index, Evidence)>,
 }
 
-/// A configuration entry, and the set of nodes on which it is durable. The default stands for none.
+/// A configuration entry, and the set of nodes on which it is durable. The default means no entry.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DurableEntry {
     pub(crate) index: Index,
@@ -34,22 +34,22 @@ impl AcknowledgedChanges {
         self.highest = None;
     }
 
-    pub(crate) fn requested(&mut self, node: NodeId, members: Membership, applied: Index) {
+    pub(crate) fn on_request(&mut self, node: NodeId, members: Membership, applied: Index) {
         self.take_request(node, members);
         self.requests.push((node, members, applied));
     }
 
     fn take_request(&mut self, node: NodeId, members: Membership) -> Option<Index> {
-        let place = self.requests.iter().position(|request| (request.0, request.1) == (node, members))?;
-        Some(self.requests.swap_remove(place).2)
+        let position = self.requests.iter().position(|request| (request.0, request.1) == (node, members))?;
+        Some(self.requests.swap_remove(position).2)
     }
 
     /// `durable` is the latest entry with this configuration at the moment of the acknowledgement.
-    pub(crate) fn acknowledged(
+    pub(crate) fn on_acknowledge(
         &mut self,
         at: At,
         (members, durable): (Membership, DurableEntry),
-        committed: &Lineage<'_>,
+        committed: &ConfigHistory<'_>,
         quorums: &Quorums,
         findings: &mut Findings,
     ) {
@@ -58,11 +58,12 @@ impl AcknowledgedChanges {
         // An equal configuration that was superseded before the request does not count.
         let applied = self.take_request(at.node, members).unwrap_or(0);
         let claim = Evidence::new(at, Statement::AcknowledgedMembers { members });
-        if let Some((index, _)) = committed.since(applied).find(|placed| placed.1 == members) {
+        if let Some((index, _)) = committed.since(applied).find(|config| config.1 == members) {
             // The step may have synced the entry only after it acknowledged the change.
-            let is_durable = |index| index == 0 || index <= durable.index && quorums.any(durable.holders);
-            if !committed.since(applied).any(|placed| placed.1 == members && is_durable(placed.0)) {
-                let (disks, nodes) = quorums.share(if index == durable.index { durable.holders } else { 0 });
+            let is_durable =
+                |index| index == 0 || index <= durable.index && quorums.is_any_quorum(durable.holders);
+            if !committed.since(applied).any(|config| config.1 == members && is_durable(config.0)) {
+                let (disks, nodes) = quorums.tally(if index == durable.index { durable.holders } else { 0 });
                 findings.report(Property::AcknowledgedMeansKept, at, || {
                     vec![claim, Evidence::new(at, Statement::DurableOn { index, disks, nodes })]
                 });
@@ -72,14 +73,15 @@ impl AcknowledgedChanges {
             }
             return;
         }
+        // The acknowledged configuration is not in the committed log.
         let (index, members) = committed.at(Index::MAX);
         findings.report(Property::AcknowledgedMeansKept, at, || {
             vec![claim, Evidence::new(at, Statement::CommittedMembers { members, index })]
         });
     }
 
-    /// Checks all disks, because entries may have been lost.
-    pub(crate) fn look(
+    /// Checks that the latest acknowledged change is still durable on a quorum.
+    pub(crate) fn check_durable(
         &self,
         at: At,
         logs: &[Log],
@@ -88,9 +90,9 @@ impl AcknowledgedChanges {
         findings: &mut Findings,
     ) {
         let Some((index, claim)) = self.highest else { return };
-        let holders = commits.id(index).map_or(0, |id| holders(logs, index, id));
-        if !quorums.keep(holders) {
-            let (disks, nodes) = quorums.share(holders);
+        let holders = commits.id(index).map_or(0, |id| durable_holders(logs, index, id));
+        if !quorums.is_still_durable(holders) {
+            let (disks, nodes) = quorums.tally(holders);
             findings.report(Property::AcknowledgedMeansKept, at, || {
                 vec![claim, Evidence::new(at, Statement::DurableOn { index, disks, nodes })]
             });

@@ -6,44 +6,44 @@
 //! - A node that votes in none of these starts no election (thesis §4.2.2).
 //! - A snapshot stores the configuration as of its last index (§7).
 
-use crate::checkers::membership::configurations::{Configurations, Placed};
+use crate::checkers::membership::configurations::{Configurations, IndexedConfig};
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::membership::{Membership, QuorumSizes};
 use crate::property::Property;
-use crate::state::observations::Seen;
-use crate::state::prefix_ids::Prefixes;
+use crate::state::observations::ObservedStep;
+use crate::state::prefix_ids::PrefixIds;
 use crate::types::{At, Index, Term};
 
 /// The configurations in one log.
-pub(crate) struct Lineage<'a> {
-    pub(crate) all: &'a Configurations,
-    pub(crate) log: &'a Prefixes,
+pub(crate) struct ConfigHistory<'a> {
+    pub(crate) configurations: &'a Configurations,
+    pub(crate) log: &'a PrefixIds,
     pub(crate) initial: Membership,
 }
 
-impl Lineage<'_> {
+impl ConfigHistory<'_> {
     /// The configuration as of `index`.
-    pub(crate) fn at(&self, index: Index) -> Placed {
-        self.all.at(self.log, index).unwrap_or((0, self.initial))
+    pub(crate) fn at(&self, index: Index) -> IndexedConfig {
+        self.configurations.at(self.log, index).unwrap_or((0, self.initial))
     }
 
     /// The configuration as of `index` and all later ones, latest first.
-    pub(crate) fn since(&self, index: Index) -> impl Iterator<Item = Placed> {
-        self.all.after(self.log, index).rev().chain([self.at(index)])
+    pub(crate) fn since(&self, index: Index) -> impl Iterator<Item = IndexedConfig> {
+        self.configurations.after(self.log, index).rev().chain([self.at(index)])
     }
 
-    /// The leader of `term` appended a configuration.
-    pub(crate) fn appended(
+    /// Checks that a newly appended configuration's quorums overlap those of the previous one.
+    pub(crate) fn check_append(
         &self,
         at: At,
         term: Term,
-        (index, members): Placed,
+        (index, members): IndexedConfig,
         sizes: &QuorumSizes,
         findings: &mut Findings,
     ) {
         let (previous_index, previous) = self.at(index - 1);
-        if !halves(previous).any(|old| halves(members).any(|new| quorums_overlap(sizes, old, new))) {
+        if !voter_sets(previous).any(|old| voter_sets(members).any(|new| quorums_overlap(sizes, old, new))) {
             findings.report(Property::OneChangeAtATime, at, || {
                 vec![
                     Evidence::new(at, Statement::ChangedMembers { term, index, members }),
@@ -55,20 +55,21 @@ impl Lineage<'_> {
 
     /// Returns true if a node that has applied or compacted its log up to `index` may use `members`.
     pub(crate) fn allows(&self, at: At, index: Index, members: Membership) -> bool {
-        let (since, base) = self.at(index);
+        let (base_index, base) = self.at(index);
         // A joining node cannot learn the initial configuration from the log.
-        let is_unknown = || since == 0 && (index == 0 || self.initial.everybody() & at.node.bit() == 0);
+        let is_unknown = || base_index == 0 && (index == 0 || self.initial.all_nodes() & at.node.bit() == 0);
         // A removed node may discard its configuration.
-        let is_retired = || members.everybody() == 0 && base.everybody() & at.node.bit() == 0;
+        let is_removed = || members.all_nodes() == 0 && base.all_nodes() & at.node.bit() == 0;
         base == members
-            || self.all.after(self.log, index).any(|later| later.1 == members)
+            || self.configurations.after(self.log, index).any(|later| later.1 == members)
             || is_unknown()
-            || is_retired()
-            || self.all.is_empty() && members.voters != 0
+            || is_removed()
+            || self.configurations.is_empty() && members.voters != 0
     }
 
-    /// A node that had applied its log up to `applied` replaced the configuration `before`, and removed no entry.
-    pub(crate) fn switched(
+    /// Checks that a node which switched configurations without truncating its log did not revert to an
+    /// earlier one. It had applied its log up to `applied`.
+    pub(crate) fn check_switch(
         &self,
         at: At,
         applied: Index,
@@ -76,59 +77,62 @@ impl Lineage<'_> {
         findings: &mut Findings,
     ) {
         // Of several equal entries, the node may have used the earliest.
-        let Some((index, _)) = self.since(applied).filter(|placed| placed.1 == before).last() else { return };
-        let is_later = self.all.after(self.log, index).any(|placed| placed.1 == members);
-        if !is_later && self.since(applied).any(|placed| placed.1 == members) {
+        let Some((index, _)) = self.since(applied).filter(|config| config.1 == before).last() else { return };
+        let is_later = self.configurations.after(self.log, index).any(|config| config.1 == members);
+        if !is_later && self.since(applied).any(|config| config.1 == members) {
             findings.report(Property::MembersFromLog, at, || {
                 vec![Evidence::new(at, Statement::ReturnsToMembers { members, from: before, index })]
             });
         }
     }
 
-    /// Reports that `wrong` contradicts the configuration as of `index`.
-    pub(crate) fn report(&self, at: At, index: Index, wrong: Statement, findings: &mut Findings) {
-        let right = Statement::MembersAt { members: self.at(index).1, index };
+    /// Reports that `actual` contradicts the configuration as of `index`.
+    pub(crate) fn report(&self, at: At, index: Index, actual: Statement, findings: &mut Findings) {
+        let expected = Statement::MembersAt { members: self.at(index).1, index };
         findings.report(Property::MembersFromLog, at, || {
-            vec![Evidence::new(at, wrong), Evidence::new(at, right)]
+            vec![Evidence::new(at, actual), Evidence::new(at, expected)]
         });
     }
 
-    /// A node wrote a snapshot whose metadata reads as this configuration.
-    pub(crate) fn wrote_snapshot(&self, at: At, (index, members): Placed, findings: &mut Findings) {
+    /// Checks the configuration in a snapshot's metadata against the log.
+    pub(crate) fn check_snapshot(&self, at: At, (index, members): IndexedConfig, findings: &mut Findings) {
         // Metadata is opaque, so it may only look like a configuration.
-        let is_configuration = || members == self.initial || self.all.contains(members);
+        let is_configuration = || members == self.initial || self.configurations.contains(members);
         if index <= self.log.last_index() && self.at(index).1 != members && is_configuration() {
             self.report(at, index, Statement::SnapshotMembers { index, members }, findings);
         }
     }
 
-    /// A node that uses `members` started an election. `member_changes` checks this if no change is pending.
-    pub(crate) fn started_election(&self, seen: &Seen, members: Membership, findings: &mut Findings) {
-        let (at, committed) = (seen.at, seen.before.commit_index);
-        let votes = |members: Membership| (members.voters | members.outgoing) & at.node.bit() != 0;
-        let is_pending = self.all.after(self.log, committed).next().is_some();
-        if is_pending && !votes(members) && !self.since(committed).any(|placed| votes(placed.1)) {
+    /// Checks that a candidate is a voter while a change is pending. `member_changes` covers the case
+    /// without a pending change.
+    pub(crate) fn check_candidate(&self, step: &ObservedStep, members: Membership, findings: &mut Findings) {
+        let (at, committed) = (step.at, step.before.commit_index);
+        let is_voter = |members: Membership| (members.voters | members.outgoing) & at.node.bit() != 0;
+        let is_pending = self.configurations.after(self.log, committed).next().is_some();
+        if is_pending && !is_voter(members) && !self.since(committed).any(|config| is_voter(config.1)) {
             findings.report(Property::OnlyVotersLead, at, || {
                 vec![
-                    Evidence::new(seen.before_at, Statement::KnewMembers { members: self.at(committed).1 }),
-                    Evidence::new(at, Statement::Stood { term: seen.now.term }),
+                    Evidence::new(step.before_at, Statement::KnewMembers { members: self.at(committed).1 }),
+                    Evidence::new(at, Statement::Stood { term: step.after.term }),
                 ]
             });
         }
     }
 }
 
-fn halves(members: Membership) -> impl Iterator<Item = u64> {
-    [members.voters, members.outgoing].into_iter().filter(|half| *half != 0)
+fn voter_sets(members: Membership) -> impl Iterator<Item = u64> {
+    [members.voters, members.outgoing].into_iter().filter(|voters| *voters != 0)
 }
 
 /// Returns true if every election quorum of either set shares a node with every quorum of the other.
-fn quorums_overlap(sizes: &QuorumSizes, one: u64, other: u64) -> bool {
-    let shared = one & other;
-    let needed = |set: u64, size: u32| size.saturating_sub((set & !shared).count_ones());
-    [(one, other), (other, one)].into_iter().all(|(electing, set)| {
+fn quorums_overlap(sizes: &QuorumSizes, a: u64, b: u64) -> bool {
+    let shared = a & b;
+    let min_shared = |set: u64, size: u32| size.saturating_sub((set & !shared).count_ones());
+    [(a, b), (b, a)].into_iter().all(|(electing, set)| {
         let smallest = sizes.election(set.count_ones()).min(sizes.commit(set.count_ones()));
-        needed(electing, sizes.election(electing.count_ones())) + needed(set, smallest) > shared.count_ones()
+        // Two quorums must overlap if together they need more shared nodes than there are.
+        min_shared(electing, sizes.election(electing.count_ones())) + min_shared(set, smallest)
+            > shared.count_ones()
     })
 }
 
@@ -137,17 +141,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlap_agrees_with_a_search_for_disjoint_quorums() {
+    fn quorum_overlap_matches_brute_force_search() {
         let majorities = QuorumSizes::default();
-        let of = |voters| Membership { voters, ..Membership::default() };
+        let config_of = |voters| Membership { voters, ..Membership::default() };
         for sizes in [majorities, majorities.with(4, 3, 2).unwrap(), majorities.with(5, 5, 1).unwrap()] {
-            let splits = |electing, set| {
-                let decides = |nodes| sizes.elects(of(set), nodes) || sizes.commits(of(set), nodes);
-                (0..32).any(|side: u64| sizes.elects(of(electing), side) && decides(!side))
+            let has_disjoint_quorums = |electing, set| {
+                let is_quorum =
+                    |nodes| sizes.elects(config_of(set), nodes) || sizes.commits(config_of(set), nodes);
+                (0..32).any(|side: u64| sizes.elects(config_of(electing), side) && is_quorum(!side))
             };
-            for (one, other) in (1..32).flat_map(|one| (1..32).map(move |other| (one, other))) {
-                let can_split = splits(one, other) || splits(other, one);
-                assert_eq!(quorums_overlap(&sizes, one, other), !can_split, "{one:b} and {other:b}");
+            for (a, b) in (1..32).flat_map(|a| (1..32).map(move |b| (a, b))) {
+                let can_split = has_disjoint_quorums(a, b) || has_disjoint_quorums(b, a);
+                assert_eq!(quorums_overlap(&sizes, a, b), !can_split, "{a:b} and {b:b}");
             }
         }
     }

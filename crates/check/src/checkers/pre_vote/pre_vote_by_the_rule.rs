@@ -1,9 +1,10 @@
-//! Pre-vote by the rule (thesis §9.6): a node grants a pre-vote only to a node that could win its vote, and only if it
-//! hears no leader.
+//! Pre-vote by the rule (thesis §9.6): a node grants a pre-vote only to a node that could win its vote,
+//! and only if it has no active leader.
 //!
-//! A pre-vote is a reply called `PreVoteReply` that its system reports as granted. The log of the node that asked must be
-//! as up-to-date as the log of the voter (§5.4.1). A request may have been on its way for long, so the checker takes the
-//! latest log with which the node has ever asked. `stays_with_leader` knows which nodes hear a leader.
+//! A pre-vote is a `PreVoteReply` that the system reports as granted. The requester's log must be as
+//! up-to-date as the voter's (§5.4.1). A request may have been in flight for a long time, so the checker
+//! uses the most up-to-date log with which the node has ever requested a pre-vote. `stays_with_leader`
+//! tracks which nodes have an active leader.
 
 use crate::checkers::stays_with_leader::StaysWithLeader;
 use crate::finding::Findings;
@@ -13,105 +14,111 @@ use crate::observe::{MessageInfo, Observation, Observe};
 use crate::property::Property;
 use crate::types::{At, Index, NodeId, Term};
 
-/// What was asked for and granted.
+/// The pre-vote requests and grants of all nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PreVoteByTheRule {
-    /// The nodes that ask for a pre-vote in their unfinished step, as a set.
-    asking: u64,
+    /// The nodes that request a pre-vote in their unfinished step, as a set.
+    requesting: u64,
     /// The pre-votes that were granted in unfinished steps, and to whom.
-    granted: Vec<(At, NodeId)>,
+    pending_grants: Vec<(At, NodeId)>,
     /// For each node, those to which it could grant a pre-vote when it handled their request, as a set.
     may_grant: Vec<u64>,
-    /// For each node, the latest log with which it has asked for pre-votes, as the term and the index of the last entry.
-    asked: Vec<Option<(At, (Term, Index))>>,
+    /// For each node, the term and index of the most up-to-date log with which it has requested pre-votes.
+    request_logs: Vec<Option<(At, (Term, Index))>>,
 }
 
 impl PreVoteByTheRule {
     pub(crate) fn reset(&mut self, voters: usize) {
-        self.asking = 0;
-        self.granted.clear();
+        self.requesting = 0;
+        self.pending_grants.clear();
         self.may_grant.clear();
         self.may_grant.resize(voters, 0);
-        self.asked.clear();
-        self.asked.resize(voters, None);
+        self.request_logs.clear();
+        self.request_logs.resize(voters, None);
     }
 
-    /// A node sends a message that the paper does not have. Returns true if it asks for a pre-vote or grants one.
-    pub(crate) fn sent(&mut self, at: At, to: NodeId, brief: &MessageInfo) -> bool {
-        let asks = brief.kind.standard_name() == "PreVote";
-        let grants = brief.kind.standard_name() == "PreVoteReply" && brief.granted == Some(true);
-        if asks {
-            self.asking |= at.node.bit();
-        } else if grants {
-            self.granted.push((at, to));
+    /// Records a sent extension message. Returns true if it requests or grants a pre-vote.
+    pub(crate) fn on_send(&mut self, at: At, to: NodeId, info: &MessageInfo) -> bool {
+        let is_request = info.kind.standard_name() == "PreVote";
+        let is_grant = info.kind.standard_name() == "PreVoteReply" && info.granted == Some(true);
+        if is_request {
+            self.requesting |= at.node.bit();
+        } else if is_grant {
+            self.pending_grants.push((at, to));
         }
-        asks || grants
+        is_request || is_grant
     }
 
-    /// The step is over. It handled a request of the node `asked_by`, if that is given.
-    pub(crate) fn stepped(
+    /// Checks the pre-votes granted in a finished step. `requester` sent the request that it handled, if any.
+    pub(crate) fn on_step(
         &mut self,
         at: At,
-        now: &Observation,
-        asked_by: Option<NodeId>,
+        state: &Observation,
+        requester: Option<NodeId>,
         replica: &(impl Observe + ?Sized),
-        hearing: &StaysWithLeader,
+        leader_contact: &StaysWithLeader,
         findings: &mut Findings,
     ) {
-        let log = (replica.term(now.last_index).unwrap_or(0), now.last_index);
-        if self.asking & at.node.bit() != 0 {
-            self.asking &= !at.node.bit();
-            let asked = &mut self.asked[at.node.slot()];
-            *asked = asked.filter(|(_, before)| *before >= log).or(Some((at, log)));
+        let log = (replica.term(state.last_index).unwrap_or(0), state.last_index);
+        if self.requesting & at.node.bit() != 0 {
+            self.requesting &= !at.node.bit();
+            let request_log = &mut self.request_logs[at.node.slot()];
+            *request_log = request_log.filter(|(_, before)| *before >= log).or(Some((at, log)));
         }
-        let objection = |to| self.objection(at, now, log, to, hearing);
-        // A grant in this step is judged below, at the time when it was sent.
-        let may_grant = asked_by.filter(|from| objection(*from).is_none()).map_or(0, NodeId::bit);
+        let violation = |to| self.violation(at, state, log, to, leader_contact);
+        // A grant in this step is checked below, as of the time when it was sent.
+        let may_grant = requester.filter(|from| violation(*from).is_none()).map_or(0, NodeId::bit);
         self.may_grant[at.node.slot()] |= may_grant;
-        while let Some(place) = self.granted.iter().position(|(granted, _)| granted.node == at.node) {
-            let (sent, to) = self.granted.swap_remove(place);
+        while let Some(position) =
+            self.pending_grants.iter().position(|(granted_at, _)| granted_at.node == at.node)
+        {
+            let (sent_at, to) = self.pending_grants.swap_remove(position);
             findings.exercise(Check::PreVoteGrants);
             findings.observe(Property::PreVoteByTheRule);
-            // A reply in a later step than its request has waited for the disk. It was decided before.
-            let decided_before = asked_by != Some(to) && self.may_grant[at.node.slot()] & to.bit() != 0;
-            let objection = self.objection(sent, now, log, to, hearing).filter(|_| !decided_before);
-            if let Some(evidence) = objection {
+            // A reply sent in a later step than its request was waiting for an fsync, so it was
+            // decided when the request was handled.
+            let decided_before = requester != Some(to) && self.may_grant[at.node.slot()] & to.bit() != 0;
+            let violation =
+                self.violation(sent_at, state, log, to, leader_contact).filter(|_| !decided_before);
+            if let Some(evidence) = violation {
                 findings.report(Property::PreVoteByTheRule, at, || evidence.into());
             }
         }
     }
 
-    /// Why a node in this state and with this log must not grant the candidate a pre-vote, if it must not.
-    fn objection(
+    /// Returns evidence if a node with this state and log must not grant the candidate a pre-vote.
+    fn violation(
         &self,
         at: At,
-        now: &Observation,
+        state: &Observation,
         log: (Term, Index),
         candidate: NodeId,
-        hearing: &StaysWithLeader,
+        leader_contact: &StaysWithLeader,
     ) -> Option<[Evidence; 2]> {
-        // A candidate that is still in the step in which it asks has not shown its log yet.
-        let is_known = self.asking & candidate.bit() == 0;
-        let asked = self.asked[candidate.slot()].filter(|(_, asked)| is_known && *asked < log);
-        if let Some((asked_at, asked)) = asked {
-            let asks = Statement::AskedWithLog { term: asked.0, index: asked.1 };
-            let grants = Statement::PreVotedWithLog { candidate, term: log.0, index: log.1 };
-            return Some([Evidence::new(asked_at, asks), Evidence::new(at, grants)]);
+        // The candidate's log is unknown until the step that sent its request has ended.
+        let is_known = self.requesting & candidate.bit() == 0;
+        let candidate_log =
+            self.request_logs[candidate.slot()].filter(|(_, candidate_log)| is_known && *candidate_log < log);
+        if let Some((requested_at, candidate_log)) = candidate_log {
+            let request = Statement::AskedWithLog { term: candidate_log.0, index: candidate_log.1 };
+            let grant = Statement::PreVotedWithLog { candidate, term: log.0, index: log.1 };
+            return Some([Evidence::new(requested_at, request), Evidence::new(at, grant)]);
         }
-        let (heard_at, leader, term) =
-            hearing.follows(at, now.term, now.role).filter(|(_, leader, _)| *leader != candidate)?;
-        let grants = Statement::PreVotedSoon { candidate, after: at.time - heard_at.time };
-        Some([Evidence::new(heard_at, Statement::Heard { leader, term }), Evidence::new(at, grants)])
+        let (contact_at, leader, term) = leader_contact
+            .acknowledged_leader(at, state.term, state.role)
+            .filter(|(_, leader, _)| *leader != candidate)?;
+        let grant = Statement::PreVotedSoon { candidate, after: at.time - contact_at.time };
+        Some([Evidence::new(contact_at, Statement::Heard { leader, term }), Evidence::new(at, grant)])
     }
 
-    /// The node crashed. If it was asking for a pre-vote, nobody has seen with which log, so its voters are not judged by
-    /// it.
-    pub(crate) fn crashed(&mut self, at: At) {
-        if self.asking & at.node.bit() != 0 {
-            self.asking &= !at.node.bit();
-            self.asked[at.node.slot()] = Some((at, (Term::MAX, Index::MAX)));
+    /// Handles a crash. If the node was requesting a pre-vote, its log was never observed, so grants to it
+    /// are not checked against that log.
+    pub(crate) fn on_crash(&mut self, at: At) {
+        if self.requesting & at.node.bit() != 0 {
+            self.requesting &= !at.node.bit();
+            self.request_logs[at.node.slot()] = Some((at, (Term::MAX, Index::MAX)));
         }
         self.may_grant[at.node.slot()] = 0;
-        self.granted.retain(|(granted, _)| granted.node != at.node);
+        self.pending_grants.retain(|(granted_at, _)| granted_at.node != at.node);
     }
 }

@@ -1,9 +1,9 @@
-//! Pre-vote changes nothing (thesis §9.6): a node that is asked for a pre-vote answers it and stays as it is.
+//! Pre-vote changes nothing (thesis §9.6): handling a pre-vote request does not change a node's state.
 //!
-//! A server that cannot win an election asks for pre-votes again and again. If its requests moved terms or held back
-//! election timers, it would disturb the cluster as much as it does without pre-votes.
+//! A node that cannot win an election requests pre-votes repeatedly. If its requests changed terms or
+//! reset election timers, it would disrupt the cluster as much as it does without PreVote.
 //!
-//! The commit index is an exception: a request may say what is committed, which is worth knowing whoever says it. raft-rs
+//! The commit index is an exception: a request may carry one, which is valid whoever sends it. raft-rs
 //! does this, and a candidate that learns of a new configuration this way abandons its election.
 //! A leader may also append entries that it had queued, as an event loop does after any message.
 //!
@@ -15,32 +15,32 @@ use crate::finding::statement::{Changed, Evidence, Statement};
 use crate::observe::{Kind, Observation, Role};
 use crate::property::Property;
 use crate::state::logs::Log;
-use crate::state::prefix_ids::Id;
+use crate::state::prefix_ids::PrefixId;
 use crate::types::{At, Index, NodeId};
 
-/// The name of the message that asks for a pre-vote.
-const REQUEST: &str = "PreVote";
+/// The standard name of a pre-vote request.
+const PRE_VOTE_NAME: &str = "PreVote";
 
 /// The unfinished steps that handle a request for a pre-vote.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PreVoteChangesNothing {
-    steps: Vec<Step>,
+    steps: Vec<PendingStep>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Step {
+struct PendingStep {
     at: At,
     from: NodeId,
     before: Observation,
-    log: End,
-    /// What the world has seen the node do in this step.
-    did: Option<Changed>,
+    log: LogEnd,
+    /// The first state change that the simulator reported during this step.
+    side_effect: Option<Changed>,
 }
 
 /// The end of a log: its last index and the id of the whole log.
-type End = (Index, Option<Id>);
+type LogEnd = (Index, Option<PrefixId>);
 
-fn end(log: &Log) -> End {
+fn log_end(log: &Log) -> LogEnd {
     let last = log.memory.last_index();
     (last, log.memory.id(last))
 }
@@ -50,8 +50,8 @@ impl PreVoteChangesNothing {
         self.steps.clear();
     }
 
-    /// A node is about to handle a message that the paper does not have. Returns true if it is a request for a pre-vote.
-    pub(crate) fn received(
+    /// Records an extension message that a node is about to handle. Returns true if it is a pre-vote request.
+    pub(crate) fn on_receive(
         &mut self,
         at: At,
         from: NodeId,
@@ -59,36 +59,36 @@ impl PreVoteChangesNothing {
         before: &Observation,
         log: &Log,
     ) -> bool {
-        let is_request = kind.standard_name() == REQUEST;
+        let is_request = kind.standard_name() == PRE_VOTE_NAME;
         if is_request {
-            self.take(at.node);
-            self.steps.push(Step { at, from, before: *before, log: end(log), did: None });
+            self.take_step(at.node);
+            self.steps.push(PendingStep { at, from, before: *before, log: log_end(log), side_effect: None });
         }
         is_request
     }
 
-    /// The world has seen the node do this in the unfinished step.
-    pub(crate) fn did(&mut self, node: NodeId, change: Changed) {
+    /// Records a state change that the simulator saw in the node's unfinished step.
+    pub(crate) fn record_change(&mut self, node: NodeId, change: Changed) {
         if let Some(step) = self.steps.iter_mut().find(|step| step.at.node == node) {
             // This write may flush an earlier step's change. `one_vote_a_term` checks whether it erases a vote.
             if change != (Changed::HardState { term: step.before.term, vote: None }) {
-                step.did.get_or_insert(change);
+                step.side_effect.get_or_insert(change);
             }
         }
     }
 
-    /// The step is over. Returns the node whose request it handled, if it did. A step that a failed disk has cut short is
-    /// not judged.
-    pub(crate) fn stepped(
+    /// Checks a finished step, and returns the sender of the pre-vote request that it handled, if any. A
+    /// step that was interrupted by a disk failure is not checked.
+    pub(crate) fn on_step(
         &mut self,
         at: At,
-        now: &Observation,
+        after: &Observation,
         log: &Log,
         findings: &mut Findings,
     ) -> Option<NodeId> {
-        let step = self.take(at.node).filter(|step| step.at.step == at.step)?;
+        let step = self.take_step(at.node).filter(|step| step.at.step == at.step)?;
         findings.observe(Property::PreVoteChangesNothing);
-        if let Some(change) = step.changed(now, end(log)) {
+        if let Some(change) = step.first_change(after, log_end(log)) {
             findings.report(Property::PreVoteChangesNothing, at, || {
                 let request = Statement::HandledPreVote { from: step.from };
                 vec![Evidence::new(step.at, request), Evidence::new(at, Statement::Changed(change))]
@@ -97,33 +97,33 @@ impl PreVoteChangesNothing {
         Some(step.from)
     }
 
-    /// The node crashed, so its unfinished step has no end.
-    pub(crate) fn crashed(&mut self, node: NodeId) {
-        self.take(node);
+    /// Discards the crashed node's unfinished step.
+    pub(crate) fn on_crash(&mut self, node: NodeId) {
+        self.take_step(node);
     }
 
-    fn take(&mut self, node: NodeId) -> Option<Step> {
-        let place = self.steps.iter().position(|step| step.at.node == node)?;
-        Some(self.steps.swap_remove(place))
+    fn take_step(&mut self, node: NodeId) -> Option<PendingStep> {
+        let position = self.steps.iter().position(|step| step.at.node == node)?;
+        Some(self.steps.swap_remove(position))
     }
 }
 
-impl Step {
-    /// What is different after the step. Of several changes, the one that disturbs the cluster most.
-    fn changed(&self, now: &Observation, log: End) -> Option<Changed> {
+impl PendingStep {
+    /// Returns the state change made by this step; the most disruptive one if there are several.
+    fn first_change(&self, after: &Observation, log: LogEnd) -> Option<Changed> {
         let before = &self.before;
-        let abandons_election = (before.role, now.role) == (Role::Candidate, Role::Follower)
-            && now.commit_index > before.commit_index;
-        if now.term != before.term {
-            Some(Changed::Term { from: before.term, to: now.term })
+        let abandons_election = (before.role, after.role) == (Role::Candidate, Role::Follower)
+            && after.commit_index > before.commit_index;
+        if after.term != before.term {
+            Some(Changed::Term { from: before.term, to: after.term })
         } else if abandons_election && log == self.log {
             None
-        } else if now.role != before.role {
-            Some(Changed::Role { from: before.role, to: now.role })
-        } else if log != self.log && now.role != Role::Leader {
+        } else if after.role != before.role {
+            Some(Changed::Role { from: before.role, to: after.role })
+        } else if log != self.log && after.role != Role::Leader {
             Some(Changed::Log { last: log.0 })
         } else {
-            self.did
+            self.side_effect
         }
     }
 }

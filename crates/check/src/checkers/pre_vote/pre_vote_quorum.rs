@@ -4,12 +4,12 @@
 //! A reply counts if it arrives in the node's current term, whichever request it answers: etcd cannot tell
 //! rounds apart either.
 
-use crate::checkers::stays_with_leader::Heard;
+use crate::checkers::stays_with_leader::LeaderContact;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
-use crate::state::observations::Seen;
+use crate::state::observations::ObservedStep;
 use crate::state::quorums::Quorums;
 use crate::types::{At, NodeId, Term};
 use std::mem;
@@ -18,14 +18,14 @@ use std::mem;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PreVoteQuorum {
     rounds: Vec<Round>,
-    /// For each node, the highest term that it could adopt from a message since it started.
-    offered: Vec<Term>,
+    /// For each node, the highest term in a message received since it started, ignoring pre-vote terms.
+    highest_received_term: Vec<Term>,
     /// The nodes that have requested a pre-vote, as a set.
-    users: u64,
-    /// The nodes that may have decided on a request that they have not sent yet, as a set.
+    pre_vote_nodes: u64,
+    /// The nodes that may be holding back a pre-vote request until an fsync ends, as a set.
     deferring: u64,
     /// The transfer targets that have not started an election yet, as a set.
-    targets: u64,
+    transfer_targets: u64,
     /// Whether the system exposes which replies are grants.
     shows_grants: bool,
 }
@@ -44,13 +44,13 @@ impl PreVoteQuorum {
     pub(crate) fn reset(&mut self, nodes: usize) {
         self.rounds.clear();
         self.rounds.resize(nodes, Round::default());
-        self.offered.clear();
-        self.offered.resize(nodes, 0);
-        (self.users, self.deferring, self.targets, self.shows_grants) = (0, 0, 0, false);
+        self.highest_received_term.clear();
+        self.highest_received_term.resize(nodes, 0);
+        (self.pre_vote_nodes, self.deferring, self.transfer_targets, self.shows_grants) = (0, 0, 0, false);
     }
 
-    pub(crate) fn requested(&mut self, at: At) {
-        self.users |= at.node.bit();
+    pub(crate) fn on_request(&mut self, at: At) {
+        self.pre_vote_nodes |= at.node.bit();
         self.rounds[at.node.slot()].requested = Some(at.step);
     }
 
@@ -59,25 +59,26 @@ impl PreVoteQuorum {
     }
 
     pub(crate) fn mark_target(&mut self, node: NodeId) {
-        self.targets |= node.bit();
+        self.transfer_targets |= node.bit();
     }
 
-    /// A node receives a message with a term above its own.
+    /// Records that a node has received a message with a term above its own.
     #[cold]
     pub(crate) fn received_higher_term(&mut self, node: NodeId, message: &MessageInfo) {
-        // These may carry a term that no node has entered.
-        let is_proposed = match message.kind.standard_name() {
+        // Pre-vote messages may carry a proposed term that no node has entered.
+        let is_proposed_term = match message.kind.standard_name() {
             "PreVote" => true,
             "PreVoteReply" => message.granted == Some(true),
             _ => false,
         };
-        if !is_proposed {
-            self.offered[node.slot()] = self.offered[node.slot()].max(message.term);
+        if !is_proposed_term {
+            self.highest_received_term[node.slot()] =
+                self.highest_received_term[node.slot()].max(message.term);
         }
     }
 
-    /// A node in `term` is about to handle a reply.
-    pub(crate) fn replied(&mut self, at: At, from: NodeId, reply: &MessageInfo, term: Term) {
+    /// Records a PreVote reply that a node in `term` is about to handle.
+    pub(crate) fn on_reply(&mut self, at: At, from: NodeId, reply: &MessageInfo, term: Term) {
         self.shows_grants |= reply.granted.is_some();
         let round = &mut self.rounds[at.node.slot()];
         let may_grant = reply.granted != Some(false);
@@ -86,48 +87,53 @@ impl PreVoteQuorum {
         round.reply = (may_grant || reply.term <= term).then_some((at.step, from));
     }
 
-    /// A node's term changed in a step that handled `trigger`. `leader` is its active leader before the step.
-    pub(crate) fn entered_term(
+    /// Checks a term change in a step that handled `trigger`. `leader` is the node's last contact with an
+    /// active leader before the step.
+    pub(crate) fn on_term_change(
         &mut self,
-        seen: &Seen,
+        observed: &ObservedStep,
         trigger: Option<Kind>,
-        leader: Option<Heard>,
+        leader: Option<LeaderContact>,
         quorums: &Quorums,
         findings: &mut Findings,
     ) {
-        let (at, bit, term) = (seen.at, seen.at.node.bit(), seen.now.term);
+        let (at, bit, term) = (observed.at, observed.at.node.bit(), observed.after.term);
         let Round { requested, granted, reply } = mem::take(&mut self.rounds[at.node.slot()]);
         // The request may be for the term after the one that this step entered.
         self.rounds[at.node.slot()].requested = requested.filter(|step| *step == at.step);
-        if seen.now.role == Role::Follower {
+        if observed.after.role == Role::Follower {
             return;
         }
         let from = reply.filter(|reply| reply.0 == at.step).map(|reply| reply.1);
         // A node may adopt a message's term, and request pre-votes in the same step or while it persists the term.
         // It is then still a pre-candidate.
         let is_requesting = requested.is_some_and(|step| step == at.step || from.is_none());
-        if is_requesting && !seen.leads() && term <= self.offered[at.node.slot()] {
+        if is_requesting && !observed.is_leader() && term <= self.highest_received_term[at.node.slot()] {
             self.rounds[at.node.slot()].requested = requested;
             return;
         }
-        let is_target = self.targets & bit != 0;
-        self.targets &= !bit;
+        let is_target = self.transfer_targets & bit != 0;
+        self.transfer_targets &= !bit;
         // Any other message may be the system's own form of TimeoutNow.
         let is_exempt = from.is_none() && (trigger.is_some() || is_target);
-        if is_exempt || !self.shows_grants || self.users & bit == 0 || quorums.elect(at.node, bit) {
+        if is_exempt || !self.shows_grants || self.pre_vote_nodes & bit == 0 || quorums.elects(at.node, bit) {
             return;
         }
         findings.observe(Property::PreVoteByTheRule);
-        let stood = |because| [Evidence::new(at, Statement::Stood { term }), Evidence::new(at, because)];
+        let election_evidence =
+            |reason| [Evidence::new(at, Statement::Stood { term }), Evidence::new(at, reason)];
         let evidence = if requested.is_none() && self.deferring & bit == 0 {
-            stood(Statement::SkippedPreVote)
-        } else if !quorums.elect(at.node, granted | bit) {
-            stood(Statement::PreVotesFrom { nodes: granted | bit, members: quorums.of(at.node) })
-        } else if let (Some(from), Some((heard_at, leader, of))) = (from, leader)
-            && requested.is_some_and(|step| step < heard_at.step)
+            election_evidence(Statement::SkippedPreVote)
+        } else if !quorums.elects(at.node, granted | bit) {
+            election_evidence(Statement::PreVotesFrom {
+                nodes: granted | bit,
+                members: quorums.config_of(at.node),
+            })
+        } else if let (Some(from), Some((contact_at, leader, leader_term))) = (from, leader)
+            && requested.is_some_and(|step| step < contact_at.step)
         {
             [
-                Evidence::new(heard_at, Statement::Heard { leader, term: of }),
+                Evidence::new(contact_at, Statement::Heard { leader, term: leader_term }),
                 Evidence::new(at, Statement::StoodOnStalePreVote { term, from }),
             ]
         } else {
@@ -136,8 +142,8 @@ impl PreVoteQuorum {
         findings.report(Property::PreVoteByTheRule, at, || evidence.into());
     }
 
-    pub(crate) fn crashed(&mut self, node: NodeId) {
+    pub(crate) fn on_crash(&mut self, node: NodeId) {
         self.rounds[node.slot()] = Round::default();
-        self.offered[node.slot()] = 0;
+        self.highest_received_term[node.slot()] = 0;
     }
 }

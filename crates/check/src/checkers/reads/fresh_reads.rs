@@ -1,33 +1,33 @@
-//! Fresh reads (thesis §6.4): a read that is answered without the log saw at least everything that was committed when
-//! the client asked for it.
+//! Fresh reads (thesis §6.4): a read that bypasses the log sees at least everything that was committed
+//! when the client invoked it.
 //!
-//! Log Order demands the same of what clients were answered by then. A read can miss an entry long before an answer
-//! proves it, so this property is violated more often and sooner.
+//! Log Order requires this only for operations whose responses clients had received. A read can miss an
+//! entry long before a response proves it, so this property detects bugs more often and sooner.
 //!
 //! A leader that applies entries in the background may read at its applied index, once that covers everything
 //! committed in earlier terms. If another node has shown a later entry to a client, Log Order reports it.
 //!
-//! The checker remembers the highest index that any node knew to be committed, and for each session what it was when
-//! the session asked for its last read.
+//! The checker tracks the highest commit index of any node, and for each session its value when the
+//! session's last read was invoked.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::history::Recorded;
+use crate::history::OperationRecord;
 use crate::operation::Operation;
 use crate::property::Property;
 use crate::state::observations::Nodes;
 use crate::types::{At, Command, Index, NodeId, Term};
 
-/// What was committed, now and when reads were asked for.
+/// The cluster's commit index, currently and at the start of each session's last read.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FreshReads {
     committed: Committed,
-    /// The term in which `committed` was reached.
+    /// The term in which `on_commit` was reached.
     term: Term,
     /// The highest index that was committed in an earlier term.
-    inherited: Index,
+    earlier_terms_index: Index,
     /// The last read of each session.
-    asked: Vec<Option<Read>>,
+    last_reads: Vec<Option<Read>>,
 }
 
 /// A read, and the state of the cluster when it began.
@@ -49,52 +49,53 @@ struct Committed {
 impl FreshReads {
     pub(crate) fn reset(&mut self) {
         self.committed = Committed::default();
-        (self.term, self.inherited) = (0, 0);
-        self.asked.clear();
+        (self.term, self.earlier_terms_index) = (0, 0);
+        self.last_reads.clear();
     }
 
-    /// A node shows that more is committed than any node has shown before.
+    /// Records that a node has advanced the cluster's highest commit index.
     #[inline]
-    pub(crate) fn committed(&mut self, at: At, term: Term, index: Index) {
+    pub(crate) fn on_commit(&mut self, at: At, term: Term, index: Index) {
         if term != self.term {
-            (self.term, self.inherited) = (term, self.committed.index);
+            (self.term, self.earlier_terms_index) = (term, self.committed.index);
         }
         self.committed = Committed { index, at };
     }
 
-    /// A client asks for an operation.
+    /// Records the cluster's commit state when a client invokes a read.
     #[inline]
-    pub(crate) fn invoked(&mut self, command: Command, operation: Operation, nodes: &Nodes) {
+    pub(crate) fn on_invoke(&mut self, command: Command, operation: Operation, nodes: &Nodes) {
         if !operation.is_read() {
             return;
         }
         let session = command.client() as usize;
-        if session >= self.asked.len() {
-            self.asked.resize(session + 1, None);
+        if session >= self.last_reads.len() {
+            self.last_reads.resize(session + 1, None);
         }
-        let look = |node: NodeId| &nodes.last[node.slot()].look;
-        let leader = nodes.leaders_above(0).find(|&node| look(node).term == self.term);
-        let leader = leader.map(|node| (node, look(node).last_applied.max(self.inherited)));
-        self.asked[session] = Some(Read { command, committed: self.committed, leader });
+        let state_of = |node: NodeId| &nodes.last[node.slot()].state;
+        let leader = nodes.leaders_above(0).find(|&node| state_of(node).term == self.term);
+        let leader = leader.map(|node| (node, state_of(node).last_applied.max(self.earlier_terms_index)));
+        self.last_reads[session] = Some(Read { command, committed: self.committed, leader });
     }
 
-    /// An operation received its first answer.
+    /// Checks the first response to a read that bypassed the log.
     #[inline]
-    pub(crate) fn answered(&self, recorded: &Recorded, findings: &mut Findings) {
-        let Some(answer) = recorded.answer else { return };
-        let Some(read_at) = answer.read_at else { return };
-        let command = recorded.command;
-        let asked = self.asked.get(command.client() as usize).copied().flatten();
-        let Some(Read { committed, leader, .. }) = asked.filter(|read| read.command == command) else {
+    pub(crate) fn on_response(&self, record: &OperationRecord, findings: &mut Findings) {
+        let Some(response) = record.answer else { return };
+        let Some(read_at) = response.read_at else { return };
+        let command = record.command;
+        let last_read = self.last_reads.get(command.client() as usize).copied().flatten();
+        let Some(Read { committed, leader, .. }) = last_read.filter(|read| read.command == command) else {
             return;
         };
         findings.observe(Property::FreshReads);
-        let is_leaders_state = leader.is_some_and(|(node, index)| node == answer.at.node && read_at >= index);
-        if read_at < committed.index && !is_leaders_state {
-            findings.report(Property::FreshReads, answer.at, || {
-                let held = Statement::CommittedBefore { index: committed.index, command };
+        // A leader that applies in the background may read behind its commit index; see the module docs.
+        let is_leader_read = leader.is_some_and(|(node, index)| node == response.at.node && read_at >= index);
+        if read_at < committed.index && !is_leader_read {
+            findings.report(Property::FreshReads, response.at, || {
+                let was_committed = Statement::CommittedBefore { index: committed.index, command };
                 let read = Statement::ReadAsOf { command, index: read_at };
-                vec![Evidence::new(committed.at, held), Evidence::new(answer.at, read)]
+                vec![Evidence::new(committed.at, was_committed), Evidence::new(response.at, read)]
             });
         }
     }

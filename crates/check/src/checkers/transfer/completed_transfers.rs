@@ -6,7 +6,7 @@ use crate::observe::{Observation, Role};
 use crate::property::Property;
 use crate::types::{At, NodeId, Term};
 
-/// What a node claims about a leadership transfer that it was asked for.
+/// The outcome that a node reports for a requested leadership transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TransferClaim {
@@ -14,72 +14,73 @@ pub enum TransferClaim {
     Elected,
     /// The node is no longer leader.
     SteppedDown,
-    /// The node gave up.
+    /// The node aborted the transfer.
     GaveUp,
     /// The node rejected the latest request.
     Refused,
 }
 
-/// The open transfers, and who has led.
+/// The pending transfers, and the last term in which each node was leader.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CompletedTransfers {
     /// The node, the target, and the node's term at the request, oldest first.
-    open: Vec<(NodeId, NodeId, Term)>,
+    pending: Vec<(NodeId, NodeId, Term)>,
     /// The highest term that each node has led.
-    led: Vec<Option<Term>>,
+    last_led_term: Vec<Option<Term>>,
 }
 
 impl CompletedTransfers {
     pub(crate) fn reset(&mut self, nodes: usize) {
-        self.open.clear();
-        self.led.clear();
-        self.led.resize(nodes, None);
+        self.pending.clear();
+        self.last_led_term.clear();
+        self.last_led_term.resize(nodes, None);
     }
 
-    pub(crate) fn is_open(&self) -> bool {
-        !self.open.is_empty()
+    pub(crate) fn has_pending(&self) -> bool {
+        !self.pending.is_empty()
     }
 
-    pub(crate) fn requested(&mut self, node: NodeId, to: NodeId, term: Term) {
-        self.open.push((node, to, term));
+    pub(crate) fn on_request(&mut self, node: NodeId, to: NodeId, term: Term) {
+        self.pending.push((node, to, term));
     }
 
-    pub(crate) fn leads(&mut self, node: NodeId, term: Term) {
-        self.led[node.slot()] = self.led[node.slot()].max(Some(term));
+    pub(crate) fn record_leader(&mut self, node: NodeId, term: Term) {
+        self.last_led_term[node.slot()] = self.last_led_term[node.slot()].max(Some(term));
     }
 
-    /// The step in which a node made this claim has ended in the state `now`.
-    pub(crate) fn ended(
+    /// Checks a reported transfer outcome against the node's state at the end of that step.
+    pub(crate) fn on_end(
         &mut self,
         at: At,
         to: NodeId,
         claim: TransferClaim,
-        now: &Observation,
+        state: &Observation,
         findings: &mut Findings,
     ) {
-        let mut places =
-            (0..self.open.len()).filter(|&place| (self.open[place].0, self.open[place].1) == (at.node, to));
-        let place = if claim == TransferClaim::Refused { places.next_back() } else { places.next() };
-        let since = place.map_or(0, |place| self.open.remove(place).2);
-        let objection = match claim {
+        let mut positions = (0..self.pending.len())
+            .filter(|&position| (self.pending[position].0, self.pending[position].1) == (at.node, to));
+        // A refusal answers the latest request; any other outcome ends the oldest one.
+        let position = if claim == TransferClaim::Refused { positions.next_back() } else { positions.next() };
+        let request_term = position.map_or(0, |position| self.pending.remove(position).2);
+        let violation = match claim {
             TransferClaim::GaveUp | TransferClaim::Refused => return,
             TransferClaim::Elected => {
-                let led = self.led.get(to.slot()).copied().flatten();
-                (led < Some(since)).then_some(Statement::NotElected { target: to, since })
+                let led_term = self.last_led_term.get(to.slot()).copied().flatten();
+                (led_term < Some(request_term))
+                    .then_some(Statement::NotElected { target: to, since: request_term })
             }
-            TransferClaim::SteppedDown => {
-                (now.role == Role::Leader && now.term == since).then_some(Statement::Leads { term: since })
-            }
+            TransferClaim::SteppedDown => (state.role == Role::Leader && state.term == request_term)
+                .then_some(Statement::Leads { term: request_term }),
         };
         findings.observe(Property::TransferByTheRule);
-        if let Some(objection) = objection {
+        if let Some(violation) = violation {
             findings.report(Property::TransferByTheRule, at, || {
-                vec![Evidence::new(at, Statement::ReportedTransfer { to }), Evidence::new(at, objection)]
+                vec![Evidence::new(at, Statement::ReportedTransfer { to }), Evidence::new(at, violation)]
             });
         }
     }
 
-    pub(crate) fn crashed(&mut self, node: NodeId) {
-        self.open.retain(|open| open.0 != node);
+    pub(crate) fn on_crash(&mut self, node: NodeId) {
+        self.pending.retain(|transfer| transfer.0 != node);
     }
 }

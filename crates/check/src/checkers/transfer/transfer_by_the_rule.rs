@@ -1,8 +1,8 @@
-//! Transfer by the rule (thesis §3.10): a leader tells a node to stand for election only if that node has the leader's whole
-//! log, and a node obeys only the leader of the present term.
+//! Transfer by the rule (thesis §3.10): a leader sends TimeoutNow only to a node that has its whole log,
+//! and a node acts on it only if it is from the leader of the current term.
 //!
-//! The order is a message called `TimeoutNow`. The checker reads what the leader itself knows about the node, so a system
-//! that does not show its progress is not judged.
+//! The checker reads the leader's own matchIndex for the target, so a system that does not expose its
+//! progress is not checked.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -11,98 +11,100 @@ use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::property::Property;
 use crate::types::{At, NodeId, Term};
 
-/// The orders of unfinished steps.
+/// The TimeoutNow messages that unfinished steps have sent or received.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransferByTheRule {
-    orders: Vec<(NodeId, NodeId)>,
-    /// The orders of earlier terms that unfinished steps handle.
-    old: Vec<OldOrder>,
+    sent_timeout_nows: Vec<(NodeId, NodeId)>,
+    /// The TimeoutNow messages of earlier terms that unfinished steps are handling.
+    stale: Vec<StaleTimeoutNow>,
 }
 
-/// An order that has come too late.
+/// A TimeoutNow that arrived after its term had ended.
 #[derive(Clone, Copy, Debug)]
-struct OldOrder {
+struct StaleTimeoutNow {
     node: NodeId,
-    /// The term of the node when the order came.
+    /// The receiver's term when it arrived.
     term: Term,
     leader: NodeId,
-    /// The term in which the leader gave it.
-    of: Term,
+    /// The term in which the leader sent it.
+    leader_term: Term,
 }
 
 impl TransferByTheRule {
     pub(crate) fn reset(&mut self) {
-        self.orders.clear();
-        self.old.clear();
+        self.sent_timeout_nows.clear();
+        self.stale.clear();
     }
 
-    /// A node sends a message that the paper does not have. Returns true if it tells `to` to take over.
-    pub(crate) fn sent(&mut self, at: At, to: NodeId, kind: Kind) -> bool {
-        let is_order = kind.standard_name() == "TimeoutNow";
-        if is_order {
-            self.orders.push((at.node, to));
+    /// Records a sent extension message. Returns true if it is a TimeoutNow.
+    pub(crate) fn on_send(&mut self, at: At, to: NodeId, kind: Kind) -> bool {
+        let is_timeout_now = kind.standard_name() == "TimeoutNow";
+        if is_timeout_now {
+            self.sent_timeout_nows.push((at.node, to));
         }
-        is_order
+        is_timeout_now
     }
 
-    /// A node in `term` is about to handle a message that the paper does not have. Returns true if it is an order that no
-    /// longer counts.
-    pub(crate) fn received(&mut self, at: At, from: NodeId, brief: &MessageInfo, term: Term) -> bool {
+    /// Records an extension message that a node in `term` is about to handle. Returns true if it is a stale
+    /// TimeoutNow.
+    pub(crate) fn on_receive(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) -> bool {
         // In hashicorp/raft this message has no term, so the receiver cannot tell that it is stale.
-        let is_old = (1..term).contains(&brief.term) && brief.kind.standard_name() == "TimeoutNow";
-        if is_old {
-            self.old.push(OldOrder { node: at.node, term, leader: from, of: brief.term });
+        let is_stale = (1..term).contains(&info.term) && info.kind.standard_name() == "TimeoutNow";
+        if is_stale {
+            self.stale.push(StaleTimeoutNow { node: at.node, term, leader: from, leader_term: info.term });
         }
-        is_old
+        is_stale
     }
 
-    /// The step is over. Returns true if the node has obeyed an order that no longer counted.
-    pub(crate) fn stepped(
+    /// Checks a finished step. Returns true if the node started an election on a stale TimeoutNow.
+    pub(crate) fn on_step(
         &mut self,
         at: At,
-        now: &Observation,
+        state: &Observation,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) -> bool {
-        self.ordered(at, now, replica, findings);
-        let Some(place) = self.old.iter().position(|old| old.node == at.node) else { return false };
-        let OldOrder { term, leader, of, .. } = self.old.swap_remove(place);
+        self.check_sent_timeout_now(at, state, replica, findings);
+        let Some(position) = self.stale.iter().position(|stale| stale.node == at.node) else { return false };
+        let StaleTimeoutNow { term, leader, leader_term, .. } = self.stale.swap_remove(position);
         findings.observe(Property::TransferByTheRule);
-        let obeys = now.term > term && now.role != Role::Follower;
-        if obeys {
+        let started_election = state.term > term && state.role != Role::Follower;
+        if started_election {
             findings.report(Property::TransferByTheRule, at, || {
-                let order = Statement::StandsForOldLeader { term: now.term, leader, of };
-                vec![Evidence::new(at, order)]
+                let statement = Statement::StandsForOldLeader { term: state.term, leader, of: leader_term };
+                vec![Evidence::new(at, statement)]
             });
         }
-        obeys
+        started_election
     }
 
-    /// Judges the order that a leader has given in this step, if any.
-    fn ordered(
+    /// Checks that the target of a TimeoutNow sent in this step, if any, had caught up.
+    fn check_sent_timeout_now(
         &mut self,
         at: At,
-        now: &Observation,
+        state: &Observation,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        let Some(place) = self.orders.iter().position(|(from, _)| *from == at.node) else { return };
-        let (_, to) = self.orders.swap_remove(place);
-        let Some(target) = replica.progress(to).filter(|_| now.role == Role::Leader) else { return };
+        let Some(position) = self.sent_timeout_nows.iter().position(|(from, _)| *from == at.node) else {
+            return;
+        };
+        let (_, to) = self.sent_timeout_nows.swap_remove(position);
+        let Some(target) = replica.progress(to).filter(|_| state.role == Role::Leader) else { return };
         findings.observe(Property::TransferByTheRule);
         findings.exercise(Check::TimeoutNow);
-        if target.match_index < now.last_index {
+        if target.match_index < state.last_index {
             findings.report(Property::TransferByTheRule, at, || {
-                let ends = Statement::LeadsWithLog { term: now.term, last: now.last_index };
-                let order = Statement::HandsOver { to, matches: target.match_index };
-                vec![Evidence::new(at, ends), Evidence::new(at, order)]
+                let log_end = Statement::LeadsWithLog { term: state.term, last: state.last_index };
+                let statement = Statement::HandsOver { to, matches: target.match_index };
+                vec![Evidence::new(at, log_end), Evidence::new(at, statement)]
             });
         }
     }
 
-    /// The node crashed, so its unfinished step has no end.
-    pub(crate) fn crashed(&mut self, node: NodeId) {
-        self.orders.retain(|(from, _)| *from != node);
-        self.old.retain(|old| old.node != node);
+    /// Discards the crashed node's unfinished step.
+    pub(crate) fn on_crash(&mut self, node: NodeId) {
+        self.sent_timeout_nows.retain(|(from, _)| *from != node);
+        self.stale.retain(|stale| stale.node != node);
     }
 }

@@ -6,53 +6,57 @@
 use super::frontier::Budget;
 use super::{Action, Op, Text, sweep};
 use crate::linearize::Call;
-use crate::linearize::contradiction::{is_illegal, needed, until, weakened};
+use crate::linearize::contradiction::{history_until, is_illegal, minimize, weaken_except};
 
 /// The factor by which each tried suffix of the history is longer than the one before.
 const SUFFIX_GROWTH: usize = 4;
 
 /// One trial may use this fraction of the budget, so that a hard one does not end the shrinking.
-const TRIAL_SHARE: u64 = 8;
+const TRIAL_BUDGET_DIVISOR: u64 = 8;
 
-/// The most trials for a history with arithmetic appends, and the most steps of each.
-const CALL_TRIALS: u32 = 256;
+/// The max number of trials for a history with arithmetic appends, and the max steps of each.
+const MAX_CALL_TRIALS: u32 = 256;
 const CALL_TRIAL_STEPS: u64 = 1 << 17;
 
 /// Shrinks a history that is not linearizable once `offender` completes, within `budget` steps in total.
 pub(super) fn shrink(initial: Text<'_>, ops: &[Op<'_>], offender: usize, budget: u64) -> Vec<usize> {
-    let mut kept = core(initial, ops, offender, budget);
+    let mut kept = minimal_core(initial, ops, offender, budget);
     let offender = kept.pop().expect("a history without required operations is linearizable");
-    kept.extend(source(ops, offender).filter(|source| !kept.contains(source)));
+    kept.extend(source_write(ops, offender).filter(|source| !kept.contains(source)));
     kept.sort_by_key(|&position| ops[position].invoked);
     kept.push(offender);
     kept
 }
 
 /// The operations that cannot be made optional, in completion order.
-pub(super) fn core(initial: Text<'_>, ops: &[Op<'_>], offender: usize, budget: u64) -> Vec<usize> {
-    let mut left = budget;
-    let mut suffice = |kept: &[usize]| {
-        let steps = left.min(budget / TRIAL_SHARE);
+pub(super) fn minimal_core(initial: Text<'_>, ops: &[Op<'_>], offender: usize, budget: u64) -> Vec<usize> {
+    let mut remaining = budget;
+    let mut is_sufficient = |kept: &[usize]| {
+        let steps = remaining.min(budget / TRIAL_BUDGET_DIVISOR);
         if steps <= ops.len() as u64 {
             return None;
         }
         let mut trial = Budget::new(steps);
-        let result = sweep::offender(initial, &requiring(ops, kept), &mut trial);
-        left -= steps - trial.steps();
+        let result = sweep::find_offender(initial, &require_only(ops, kept), &mut trial);
+        remaining -= steps - trial.steps();
         Some(matches!(result, Ok(Some(_))))
     };
     let end = ops[offender].deadline();
-    let mut all: Vec<usize> = (0..ops.len()).filter(|&position| ops[position].deadline() <= end).collect();
-    all.sort_by_key(|&position| ops[position].completed);
+    let mut candidates: Vec<usize> =
+        (0..ops.len()).filter(|&position| ops[position].deadline() <= end).collect();
+    candidates.sort_by_key(|&position| ops[position].completed);
     // The cause is usually recent, so try short suffixes first.
     let lengths = std::iter::successors(Some(1), |length| Some(length * SUFFIX_GROWTH));
-    let suffixes = lengths.take_while(|&length| length < all.len()).map(|length| &all[all.len() - length..]);
+    let suffixes = lengths
+        .take_while(|&length| length < candidates.len())
+        .map(|length| &candidates[candidates.len() - length..]);
     let anchored = suffixes.clone().filter_map(|suffix| from_first_write(ops, suffix));
-    let found = anchored.chain(suffixes.map(<[usize]>::to_vec)).find(|kept| suffice(kept) == Some(true));
-    let mut kept = found.unwrap_or(all);
+    let found =
+        anchored.chain(suffixes.map(<[usize]>::to_vec)).find(|kept| is_sufficient(kept) == Some(true));
+    let mut kept = found.unwrap_or(candidates);
     // Reads are removed first: a write explains more than a read of its value.
     kept.sort_by_key(|&position| position == offender || ops[position].action.written().is_some());
-    let mut kept = needed(kept, suffice);
+    let mut kept = minimize(kept, is_sufficient);
     kept.sort_by_key(|&position| ops[position].completed);
     kept
 }
@@ -65,14 +69,14 @@ fn from_first_write(ops: &[Op<'_>], positions: &[usize]) -> Option<Vec<usize>> {
 }
 
 /// The history with all operations optional except `kept`.
-pub(super) fn requiring<'a>(ops: &[Op<'a>], kept: &[usize]) -> Vec<Op<'a>> {
+pub(super) fn require_only<'a>(ops: &[Op<'a>], kept: &[usize]) -> Vec<Op<'a>> {
     let mut ops: Vec<Op<'a>> = ops.iter().map(|&op| Op { required: false, ..op }).collect();
     kept.iter().for_each(|&position| ops[position].required = true);
     ops
 }
 
-/// The last write of the value that the offender saw, or the first one if all of them came too late.
-fn source(ops: &[Op<'_>], offender: usize) -> Option<usize> {
+/// The last write of the value that the offender read, or the first one if all were invoked too late.
+fn source_write(ops: &[Op<'_>], offender: usize) -> Option<usize> {
     let value = ops[offender].action.observed()?;
     let writes =
         (0..ops.len()).filter(|&other| other != offender && ops[other].action.written() == Some(value));
@@ -84,9 +88,9 @@ fn source(ops: &[Op<'_>], offender: usize) -> Option<usize> {
 pub(super) fn shrink_calls(calls: &[Call], offender: usize, budget: u64) -> Vec<usize> {
     let (end, _) = calls[offender].answered.expect("the offender completed");
     let positions: Vec<usize> = (0..calls.len()).filter(|&position| calls[position].invoked < end).collect();
-    let (known, mut trials) = (until(calls, end), 0..CALL_TRIALS);
-    let kept = needed((0..known.len()).collect(), |kept| {
-        trials.next().map(|_| is_illegal(&weakened(&known, kept), budget.min(CALL_TRIAL_STEPS)))
+    let (prefix, mut trials) = (history_until(calls, end), 0..MAX_CALL_TRIALS);
+    let kept = minimize((0..prefix.len()).collect(), |kept| {
+        trials.next().map(|_| is_illegal(&weaken_except(&prefix, kept), budget.min(CALL_TRIAL_STEPS)))
     });
     let mut kept: Vec<usize> =
         kept.iter().map(|&row| positions[row]).filter(|&call| call != offender).collect();

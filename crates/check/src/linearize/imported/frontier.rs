@@ -8,10 +8,10 @@ use super::states::State;
 use std::collections::BTreeMap;
 
 /// The units of work in a step. One unit is about one comparison of two small sets.
-pub(super) const STEP: usize = 32;
+pub(super) const UNITS_PER_STEP: usize = 32;
 
 /// The fixed cost, in units, of creating or looking up one partial linearization.
-pub(super) const VISIT_COST: usize = STEP / 4;
+pub(super) const VISIT_COST: usize = UNITS_PER_STEP / 4;
 
 /// The words of a set that one unit of work compares.
 const WORDS_PER_UNIT: usize = 8;
@@ -19,18 +19,18 @@ const WORDS_PER_UNIT: usize = 8;
 const WORD_BITS: usize = u64::BITS as usize;
 
 /// Limits the constraints of one frontier to 128 MiB.
-const WORDS_MAX: usize = 1 << 24;
+const MAX_WORDS: usize = 1 << 24;
 
 /// The work that a search may still do.
 pub(super) struct Budget(u64);
 
 impl Budget {
     pub(super) fn new(steps: u64) -> Self {
-        Self(steps.saturating_mul(STEP as u64))
+        Self(steps.saturating_mul(UNITS_PER_STEP as u64))
     }
 
     pub(super) fn steps(&self) -> u64 {
-        self.0 / STEP as u64
+        self.0 / UNITS_PER_STEP as u64
     }
 
     pub(super) fn spend(&mut self, units: usize) -> Result<(), Undecided> {
@@ -65,11 +65,11 @@ impl Constraints {
     }
 
     fn is_subset(&self, other: &Self) -> bool {
-        self.0.iter().zip(&other.0).all(|(ours, theirs)| ours & !theirs == 0)
+        self.0.iter().zip(&other.0).all(|(a, b)| a & !b == 0)
     }
 
     fn distance(&self, other: &Self) -> u32 {
-        self.0.iter().zip(&other.0).map(|(ours, theirs)| (ours ^ theirs).count_ones()).sum()
+        self.0.iter().zip(&other.0).map(|(a, b)| (a ^ b).count_ones()).sum()
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) enum Overflow {
 
 /// The limits of one sweep.
 pub(super) struct Limits<'a> {
-    /// The most partial linearizations per state.
+    /// The max number of partial linearizations per state.
     pub(super) width: usize,
     pub(super) overflow: Overflow,
     /// If the width was never exceeded, either result is certain.
@@ -108,47 +108,47 @@ impl Frontier {
         new: &Constraints,
         limits: &mut Limits<'_>,
     ) -> Result<Option<&Constraints>, Undecided> {
-        let known = self.by_state.entry(state).or_default();
-        limits.budget.spend(VISIT_COST + (known.len() + 1) * new.0.len().div_ceil(WORDS_PER_UNIT))?;
-        if known.iter().any(|old| old.is_subset(new)) {
+        let existing = self.by_state.entry(state).or_default();
+        limits.budget.spend(VISIT_COST + (existing.len() + 1) * new.0.len().div_ceil(WORDS_PER_UNIT))?;
+        if existing.iter().any(|old| old.is_subset(new)) {
             return Ok(None);
         }
-        known.retain(|old| !new.is_subset(old));
+        existing.retain(|old| !new.is_subset(old));
         let mut new = new.clone();
-        if known.len() >= limits.width {
+        if existing.len() >= limits.width {
             limits.overflowed = true;
-            let rows = 0..known.len();
+            let rows = 0..existing.len();
             match limits.overflow {
                 Overflow::Merge => {
-                    let nearest = rows.min_by_key(|&row| known[row].distance(&new)).expect("width > 0");
-                    new.0.iter_mut().zip(&known[nearest].0).for_each(|(ours, theirs)| *ours &= theirs);
-                    known.retain(|old| !new.is_subset(old));
+                    let nearest = rows.min_by_key(|&row| existing[row].distance(&new)).expect("width > 0");
+                    new.0.iter_mut().zip(&existing[nearest].0).for_each(|(a, b)| *a &= b);
+                    existing.retain(|old| !new.is_subset(old));
                 }
                 Overflow::Drop => {
-                    let worst = rows.max_by_key(|&row| known[row].count()).expect("width > 0");
-                    if known[worst].count() <= new.count() {
+                    let worst = rows.max_by_key(|&row| existing[row].count()).expect("width > 0");
+                    if existing[worst].count() <= new.count() {
                         return Ok(None);
                     }
-                    known.swap_remove(worst);
+                    existing.swap_remove(worst);
                 }
             }
         }
         self.words += new.0.len();
-        if self.words > WORDS_MAX {
+        if self.words > MAX_WORDS {
             return Err(Undecided);
         }
-        known.push(new);
-        Ok(known.last())
+        existing.push(new);
+        Ok(existing.last())
     }
 
     pub(super) fn contains(&self, state: State, constraints: &Constraints) -> bool {
-        self.by_state.get(&state).is_some_and(|known| known.contains(constraints))
+        self.by_state.get(&state).is_some_and(|existing| existing.contains(constraints))
     }
 
     pub(super) fn into_vec(self) -> Vec<(State, Constraints)> {
         self.by_state
             .into_iter()
-            .flat_map(|(state, all)| all.into_iter().map(move |one| (state, one)))
+            .flat_map(|(state, sets)| sets.into_iter().map(move |set| (state, set)))
             .collect()
     }
 }

@@ -1,6 +1,6 @@
 //! Checks the history of one key that was recorded outside the simulator.
 //!
-//! The simulator's clients write every value once, which [`judge`] exploits. Other clients repeat a few
+//! The simulator's clients write every value once, which [`check_history`] exploits. Other clients repeat a few
 //! values, append to strings without seeing the result, and time out often.
 //!
 //! | file | task |
@@ -17,8 +17,8 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
-use super::contradiction::first_illegal_answer;
-use super::{Call, Judgement, judge, registers};
+use super::contradiction::first_illegal_response;
+use super::{Call, HistoryVerdict, check_history, registers};
 use crate::operation::Operation;
 use frontier::Budget;
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 /// The steps per operation of the first attempt, which accepts most linearizable histories.
 const QUICK_STEPS: u64 = 16;
 
-/// The value of a key; `None` is nil.
+/// The value of a key; `NotLinearizable` is nil.
 pub type Text<'a> = Option<&'a str>;
 
 /// What an operation does if it takes effect.
@@ -106,7 +106,7 @@ impl std::fmt::Display for Undecided {
 
 impl std::error::Error for Undecided {}
 
-/// Returns `None` if the operations are linearizable. Otherwise returns the positions of a few that
+/// Returns `NotLinearizable` if the operations are linearizable. Otherwise returns the positions of a few that
 /// contradict each other, in invocation order except that the offending one is last. Intervals that touch
 /// are concurrent.
 ///
@@ -114,14 +114,15 @@ impl std::error::Error for Undecided {}
 ///
 /// If no search reaches a verdict within `budget` steps.
 pub fn violation(initial: Text<'_>, ops: &[Op<'_>], budget: u64) -> Result<Option<Vec<usize>>, Undecided> {
-    let calls = numbered(initial, ops);
-    let quick = budget.min(QUICK_STEPS * ops.len() as u64);
-    if calls.as_ref().is_some_and(|calls| judge(calls, quick) == Judgement::Legal) {
+    let calls = to_numeric_calls(initial, ops);
+    let quick_budget = budget.min(QUICK_STEPS * ops.len() as u64);
+    // Most histories are linearizable, and a short search accepts them without a sweep.
+    if calls.as_ref().is_some_and(|calls| check_history(calls, quick_budget) == HistoryVerdict::Legal) {
         return Ok(None);
     }
-    let offender = match sweep::offender(initial, ops, &mut Budget::new(budget)) {
+    let offender = match sweep::find_offender(initial, ops, &mut Budget::new(budget)) {
         Ok(offender) => offender,
-        // Unique values or a lucky depth-first search can still decide a highly concurrent history.
+        // A depth-first search, or unique values, may still decide a highly concurrent history.
         Err(Undecided) => offending_call(&calls.ok_or(Undecided)?, budget)?,
     };
     Ok(offender.map(|offender| explain::shrink(initial, ops, offender, budget)))
@@ -134,12 +135,12 @@ pub fn violation(initial: Text<'_>, ops: &[Op<'_>], budget: u64) -> Result<Optio
 ///
 /// If no search reaches a verdict within `budget` steps.
 pub fn arithmetic_violation(calls: &[Call], budget: u64) -> Result<Option<Vec<usize>>, Undecided> {
-    if calls.iter().any(registers::is_open_append) {
+    if calls.iter().any(registers::is_pending_append) {
         let offender = offending_call(calls, budget)?;
         return Ok(offender.map(|offender| explain::shrink_calls(calls, offender, budget)));
     }
-    let found_and_stored = |call: &Call| {
-        let Call { operation, answered, .. } = registers::answered(*call);
+    let read_and_written = |call: &Call| {
+        let Call { operation, answered, .. } = registers::append_to_cas(*call);
         let result = answered.map(|(_, result)| result);
         let values = match operation {
             Operation::Put { value, .. } => [None, Some(value)],
@@ -152,12 +153,12 @@ pub fn arithmetic_violation(calls: &[Call], budget: u64) -> Result<Option<Vec<us
         };
         values.map(|value| value.map(|value| value.to_string()))
     };
-    let values: Vec<_> = calls.iter().map(found_and_stored).collect();
-    let ops = calls.iter().zip(&values).map(|(call, [found, stored])| {
-        let action = match (found.as_deref(), stored.as_deref()) {
-            (found, None) => Action::Read(found),
+    let values: Vec<_> = calls.iter().map(read_and_written).collect();
+    let ops = calls.iter().zip(&values).map(|(call, [read, stored])| {
+        let action = match (read.as_deref(), stored.as_deref()) {
+            (read, None) => Action::Read(read),
             (None, stored) => Action::Write(stored),
-            (found, stored) => Action::Swap(found, stored),
+            (read, stored) => Action::Swap(read, stored),
         };
         Op::new(action, call.invoked, call.answered.map(|(time, _)| time))
     });
@@ -165,26 +166,28 @@ pub fn arithmetic_violation(calls: &[Call], budget: u64) -> Result<Option<Vec<us
 }
 
 fn offending_call(calls: &[Call], budget: u64) -> Result<Option<usize>, Undecided> {
-    match judge(calls, budget) {
-        Judgement::Legal => Ok(None),
-        Judgement::Illegal { .. } => Ok(Some(first_illegal_answer(calls, budget).1)),
-        Judgement::Undecided => Err(Undecided),
+    match check_history(calls, budget) {
+        HistoryVerdict::Legal => Ok(None),
+        HistoryVerdict::Illegal { .. } => Ok(Some(first_illegal_response(calls, budget).1)),
+        HistoryVerdict::Undecided => Err(Undecided),
     }
 }
 
-/// The operations with a number for each value; `None` if there is an append.
-fn numbered<'a>(initial: Text<'a>, ops: &[Op<'a>]) -> Option<Vec<Call>> {
+/// The operations with a number for each value; `NotLinearizable` if there is an append.
+fn to_numeric_calls<'a>(initial: Text<'a>, ops: &[Op<'a>]) -> Option<Vec<Call>> {
     let mut numbers = BTreeMap::from([(initial, 0)]);
-    let mut number = |value| {
+    let mut number_of = |value| {
         let next = numbers.len() as u64;
         *numbers.entry(value).or_insert(next)
     };
     let call = |op: &Op<'a>| {
-        let result = op.action.observed().map_or(0, &mut number);
+        let result = op.action.observed().map_or(0, &mut number_of);
         let operation = match op.action {
             Action::Read(_) => Operation::Get { key: 0 },
-            Action::Write(new) => Operation::Put { key: 0, value: number(new) },
-            Action::Swap(_, new) => Operation::CompareAndSet { key: 0, expected: result, value: number(new) },
+            Action::Write(new) => Operation::Put { key: 0, value: number_of(new) },
+            Action::Swap(_, new) => {
+                Operation::CompareAndSet { key: 0, expected: result, value: number_of(new) }
+            }
             Action::Append(..) => return None,
         };
         Some(Call { operation, invoked: op.invoked, answered: op.completed.map(|time| (time, result)) })

@@ -6,8 +6,8 @@
 use super::{Action, Op, Text};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most look-ups spent on computing when a state expires.
-const LOOKUPS_MAX: usize = 256;
+/// The max number of lookups spent on computing when a state expires.
+const MAX_LOOKUPS: usize = 256;
 
 /// A class of values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,24 +52,26 @@ impl<'a> States<'a> {
         Self { observed: observed.into_iter().collect(), suffixes, suffix_lengths, expiries: BTreeMap::new() }
     }
 
-    pub(super) fn of(&self, value: Text<'_>) -> State {
+    pub(super) fn state_of(&self, value: Text<'_>) -> State {
         value.map_or(State::Nil, |value| self.append(State::Nil, value))
     }
 
     pub(super) fn transition(&self, action: Action<'a>) -> Transition<'a> {
         match action {
-            Action::Read(value) => Action::Read(self.of(value)),
-            Action::Write(value) => Action::Write(self.of(value)),
-            Action::Swap(old, new) if old == new => Action::Read(self.of(old)),
-            Action::Swap(old, new) => Action::Swap(self.of(old), self.of(new)),
-            Action::Append(suffix, result) => Action::Append(suffix, result.map(|value| self.of(value))),
+            Action::Read(value) => Action::Read(self.state_of(value)),
+            Action::Write(value) => Action::Write(self.state_of(value)),
+            Action::Swap(old, new) if old == new => Action::Read(self.state_of(old)),
+            Action::Swap(old, new) => Action::Swap(self.state_of(old), self.state_of(new)),
+            Action::Append(suffix, result) => {
+                Action::Append(suffix, result.map(|value| self.state_of(value)))
+            }
         }
     }
 
-    /// The state after a transition; `None` if the transition is impossible in this state.
+    /// The state after a transition; `NotLinearizable` if the transition is impossible in this state.
     pub(super) fn apply(&self, state: State, transition: Transition<'_>) -> Option<State> {
         match transition {
-            Action::Read(found) => (found == state).then_some(state),
+            Action::Read(read) => (read == state).then_some(state),
             Action::Write(new) => Some(new),
             Action::Swap(old, new) => (old == state).then_some(new),
             Action::Append(suffix, result) => {
@@ -79,17 +81,18 @@ impl<'a> States<'a> {
     }
 
     /// The state, or `Unobserved` if no operation can use it at this time or later.
-    pub(super) fn at(&mut self, state: State, time: u64) -> State {
+    pub(super) fn state_at(&mut self, state: State, time: u64) -> State {
         let State::Prefix { from, to, len } = state else { return state };
         let values = &self.observed[from..to];
         let mut expiry = if values[0].0.len() == len { values[0].1 } else { 0 };
         if expiry < time && !self.suffixes.is_empty() {
             expiry = *self.expiries.entry(state).or_insert_with(|| {
-                if values.len() * self.suffix_lengths.len() > LOOKUPS_MAX {
+                // Too expensive to compute. Keeping the state alive is always sound.
+                if values.len() * self.suffix_lengths.len() > MAX_LOOKUPS {
                     return u64::MAX;
                 }
                 let continuations = values.iter().flat_map(|(value, _)| {
-                    self.suffix_lengths.iter().filter_map(move |more| value.get(len..len + more))
+                    self.suffix_lengths.iter().filter_map(move |extra_len| value.get(len..len + extra_len))
                 });
                 continuations.filter_map(|suffix| self.suffixes.get(suffix).copied()).max().unwrap_or(0)
             });
@@ -112,15 +115,17 @@ impl<'a> States<'a> {
 }
 
 /// The positions of the operations that can affect the verdict.
-pub(super) fn relevant(ops: &[Op<'_>]) -> Vec<usize> {
+pub(super) fn relevant_ops(ops: &[Op<'_>]) -> Vec<usize> {
     let has_appends = ops.iter().any(|op| matches!(op.action, Action::Append(..)));
     let mut optional: BTreeMap<Option<&[u8]>, Vec<usize>> = BTreeMap::new();
     let mut relevant = Vec::new();
     // A write that precedes all observations hides everything before it.
     let required = ops.iter().filter(|op| op.required);
-    let first = required.clone().filter(|op| op.action.observed().is_some()).map(|op| op.invoked).min();
-    let hiding = required.filter(|op| matches!(op.action, Action::Write(_)) && op.completed < first);
-    let start = hiding.map(|op| op.invoked).max().unwrap_or(0);
+    let first_observation =
+        required.clone().filter(|op| op.action.observed().is_some()).map(|op| op.invoked).min();
+    let masking_writes =
+        required.filter(|op| matches!(op.action, Action::Write(_)) && op.completed < first_observation);
+    let start = masking_writes.map(|op| op.invoked).max().unwrap_or(0);
     for (position, op) in ops.iter().enumerate().filter(|(_, op)| op.deadline() >= start) {
         if op.required || matches!(op.action, Action::Append(_, None)) {
             relevant.push(position);

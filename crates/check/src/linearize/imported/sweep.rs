@@ -8,8 +8,8 @@
 //! - After a write, no write or blind append in flight is owed: it may have been overwritten unobserved.
 //! - Of equal operations, the one with the earliest deadline goes first.
 
-use super::frontier::{Budget, Constraints, Frontier, Limits, Overflow, STEP, VISIT_COST};
-use super::states::{State, States, Transition, relevant};
+use super::frontier::{Budget, Constraints, Frontier, Limits, Overflow, UNITS_PER_STEP, VISIT_COST};
+use super::states::{State, States, Transition, relevant_ops};
 use super::{Action, Op, Text, Undecided};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,18 +18,20 @@ const WIDTH_GROWTH: usize = 4;
 
 /// The position of an operation at whose completion the history is not linearizable, if there is one.
 /// Approximates from both sides with a growing width until one side is certain.
-pub(super) fn offender(
+pub(super) fn find_offender(
     initial: Text<'_>,
     ops: &[Op<'_>],
     budget: &mut Budget,
 ) -> Result<Option<usize>, Undecided> {
-    budget.spend(ops.len() * STEP)?;
+    budget.spend(ops.len() * UNITS_PER_STEP)?;
     let mut sweep = Sweep::new(initial, ops);
     let mut width = 1;
     loop {
         for overflow in [Overflow::Merge, Overflow::Drop] {
             let mut limits = Limits { width, overflow, overflowed: false, budget };
             let offender = sweep.run(&mut limits)?;
+            // Merging only adds linearizations and dropping only removes them, so a violation under
+            // `Merge` or a pass under `Drop` is certain.
             if !limits.overflowed || offender.is_some() == (overflow == Overflow::Merge) {
                 return Ok(offender);
             }
@@ -45,13 +47,13 @@ struct Entry<'a> {
     transition: Transition<'a>,
     completed: Option<u64>,
     required: bool,
-    spent: usize,
+    spent_bit: usize,
 }
 
 impl Entry<'_> {
     /// Only operations that complete have this bit.
-    fn owed(&self) -> usize {
-        self.spent + 1
+    fn owed_bit(&self) -> usize {
+        self.spent_bit + 1
     }
 }
 
@@ -67,8 +69,8 @@ struct Group<'a> {
 impl<'a> Group<'a> {
     /// The first operation that is owed, and the first unspent one if that is another.
     fn candidates(&self, constraints: &Constraints) -> (Option<&Entry<'a>>, Option<&Entry<'a>>) {
-        let is_spent = |entry: &Entry<'_>| constraints.has(entry.spent);
-        let is_owed = |entry: &&Entry<'_>| constraints.has(entry.owed());
+        let is_spent = |entry: &Entry<'_>| constraints.has(entry.spent_bit);
+        let is_owed = |entry: &&Entry<'_>| constraints.has(entry.owed_bit());
         let optional = match self.open.iter().find(|entry| !is_spent(entry)) {
             Some(first) => Some(first).filter(|first| !is_owed(first)),
             None => self.indeterminate.get(self.indeterminate.partition_point(is_spent)),
@@ -91,7 +93,7 @@ pub(super) struct Sweep<'a> {
 
 impl<'a> Sweep<'a> {
     pub(super) fn new(initial: Text<'_>, ops: &[Op<'a>]) -> Self {
-        let relevant = relevant(ops);
+        let relevant = relevant_ops(ops);
         let states = States::new(relevant.iter().map(|&position| ops[position]));
         let end = ops.iter().filter(|op| op.required).map(Op::deadline).max().unwrap_or(0);
         let mut times = Vec::new();
@@ -101,21 +103,24 @@ impl<'a> Sweep<'a> {
         }
         times.retain(|&(time, ..)| time <= end);
         times.sort_unstable();
-        let (mut bits, mut free, mut in_flight) = (0, Vec::new(), BTreeMap::<usize, Entry<'a>>::new());
+        let (mut bit_count, mut free_bits, mut in_flight) =
+            (0, Vec::new(), BTreeMap::<usize, Entry<'a>>::new());
         let event = |(_, _, position): (u64, bool, usize)| {
             if let Some(entry) = in_flight.remove(&position) {
-                free.push(entry.spent);
+                free_bits.push(entry.spent_bit);
                 return (true, entry);
             }
             let Op { action, completed, required, .. } = ops[position];
-            let spent = completed.and_then(|_| free.pop()).unwrap_or(bits);
-            bits = bits.max(spent + 1 + usize::from(completed.is_some()));
-            let entry = Entry { position, transition: states.transition(action), completed, required, spent };
+            // Reuse the bits of completed operations to keep the constraint sets small.
+            let spent_bit = completed.and_then(|_| free_bits.pop()).unwrap_or(bit_count);
+            bit_count = bit_count.max(spent_bit + 1 + usize::from(completed.is_some()));
+            let entry =
+                Entry { position, transition: states.transition(action), completed, required, spent_bit };
             in_flight.insert(position, entry);
             (false, entry)
         };
         let events = times.into_iter().map(event).collect();
-        let start = (states.of(initial), Constraints::none(bits));
+        let start = (states.state_of(initial), Constraints::none(bit_count));
         Self { states, start, events, open: Vec::new(), groups: BTreeMap::new() }
     }
 
@@ -143,7 +148,7 @@ impl<'a> Sweep<'a> {
     fn invoke(&mut self, entry: Entry<'a>, frontier: &mut [(State, Constraints)]) {
         for (state, constraints) in frontier {
             if entry.required && entry.transition != Action::Read(*state) {
-                constraints.add(entry.owed());
+                constraints.add(entry.owed_bit());
             }
         }
         self.open.extend(entry.completed.map(|_| entry));
@@ -163,13 +168,13 @@ impl<'a> Sweep<'a> {
         self.open.retain(|other| other.position != entry.position);
         self.groups.retain(|transition, group| {
             group.open.retain(|other| other.position != entry.position);
-            let is_live = |state| self.states.at(state, time) != State::Unobserved;
+            let is_live = |state| self.states.state_at(state, time) != State::Unobserved;
             !group.open.is_empty()
                 || !group.indeterminate.is_empty() && transition.written().is_none_or(is_live)
         });
     }
 
-    /// Extends each partial linearization in every way that settles `target`.
+    /// Extends each partial linearization in every way that allows `target` to complete.
     fn complete(
         &mut self,
         target: &Entry<'a>,
@@ -177,43 +182,44 @@ impl<'a> Sweep<'a> {
         frontier: Vec<(State, Constraints)>,
         limits: &mut Limits<'_>,
     ) -> Result<Vec<(State, Constraints)>, Undecided> {
-        let mut round = Round::default();
+        let mut search = CompletionSearch::default();
         for (state, constraints) in frontier {
-            round.visit(target, self.states.at(state, time), constraints, true, limits)?;
+            search.visit(target, self.states.state_at(state, time), constraints, true, limits)?;
         }
-        while let Some((state, before)) = round.queue.pop_front() {
-            let was_owed = before.has(target.owed());
-            if !round.seen[usize::from(was_owed)].contains(state, &before) {
+        while let Some((state, before)) = search.queue.pop_front() {
+            let was_owed = before.has(target.owed_bit());
+            // Skip a queued linearization that a less constrained one has replaced.
+            if !search.visited[usize::from(was_owed)].contains(state, &before) {
                 continue;
             }
             limits.budget.spend(2 * self.groups.len() + self.open.len())?;
             for (&transition, group) in &self.groups {
                 let Some(state) = self.states.apply(state, transition) else { continue };
-                let state = self.states.at(state, time);
+                let state = self.states.state_at(state, time);
                 let (owed, optional) = group.candidates(&before);
                 for entry in owed.into_iter().chain(optional.filter(|_| state != State::Unobserved)) {
                     limits.budget.spend(VISIT_COST + self.open.len() / 2)?;
                     let is_due = was_owed || entry.position == target.position;
-                    round.visit(target, state, self.linearize(entry, state, &before), is_due, limits)?;
+                    search.visit(target, state, self.linearize(entry, state, &before), is_due, limits)?;
                 }
             }
         }
-        Ok(round.next.into_vec())
+        Ok(search.next.into_vec())
     }
 
     /// The constraints after `entry` has taken effect and left `state`.
     fn linearize(&self, entry: &Entry<'a>, state: State, before: &Constraints) -> Constraints {
         let mut after = before.clone();
-        after.add(entry.spent);
-        let hides = state == State::Unobserved || matches!(entry.transition, Action::Write(_));
+        after.add(entry.spent_bit);
+        let masks_writes = state == State::Unobserved || matches!(entry.transition, Action::Write(_));
         for other in &self.open {
             let is_settled = match other.transition {
-                Action::Read(found) => found == state,
-                Action::Write(_) | Action::Append(_, None) => hides,
+                Action::Read(read) => read == state,
+                Action::Write(_) | Action::Append(_, None) => masks_writes,
                 Action::Swap(..) | Action::Append(_, Some(_)) => false,
             };
             if is_settled || other.position == entry.position {
-                after.remove(other.owed());
+                after.remove(other.owed_bit());
             }
         }
         after
@@ -222,14 +228,14 @@ impl<'a> Sweep<'a> {
 
 /// The search at one completion.
 #[derive(Default)]
-struct Round {
+struct CompletionSearch {
     queue: VecDeque<(State, Constraints)>,
     /// What was queued, by whether the target is owed. Merging across the two would lose successors.
-    seen: [Frontier; 2],
+    visited: [Frontier; 2],
     next: Frontier,
 }
 
-impl Round {
+impl CompletionSearch {
     /// `is_due` is false if the last operation could as well be linearized after the target completes.
     fn visit(
         &mut self,
@@ -239,15 +245,15 @@ impl Round {
         is_due: bool,
         limits: &mut Limits<'_>,
     ) -> Result<(), Undecided> {
-        let is_owed = constraints.has(target.owed());
-        let may_write = !matches!(target.transition, Action::Read(_)) && !constraints.has(target.spent);
+        let is_owed = constraints.has(target.owed_bit());
+        let may_write = !matches!(target.transition, Action::Read(_)) && !constraints.has(target.spent_bit);
         if (is_owed || may_write)
-            && let Some(stored) = self.seen[usize::from(is_owed)].insert(state, &constraints, limits)?
+            && let Some(stored) = self.visited[usize::from(is_owed)].insert(state, &constraints, limits)?
         {
             self.queue.push_back((state, stored.clone()));
         }
         if is_due && !is_owed {
-            constraints.remove(target.spent);
+            constraints.remove(target.spent_bit);
             self.next.insert(state, &constraints, limits)?;
         }
         Ok(())

@@ -1,8 +1,8 @@
-//! Compares the search with a trial of every order, on seeded random histories.
+//! Compares the search with brute force, on seeded random histories.
 
-use super::explain::{core, requiring};
+use super::explain::{minimal_core, require_only};
 use super::frontier::{Budget, Limits, Overflow};
-use super::sweep::{Sweep, offender};
+use super::sweep::{Sweep, find_offender};
 use super::{Action, Op, Text, Undecided, violation};
 
 const STEPS: u64 = 1 << 22;
@@ -26,7 +26,7 @@ impl Random {
 /// The reference model: the value after an action, if the action is possible.
 fn apply(stored: Text<'_>, action: Action<'_>) -> Option<Option<String>> {
     match action {
-        Action::Read(found) => (found == stored).then(|| stored.map(String::from)),
+        Action::Read(read) => (read == stored).then(|| stored.map(String::from)),
         Action::Write(new) => Some(new.map(String::from)),
         Action::Swap(old, new) => (old == stored).then(|| new.map(String::from)),
         Action::Append(suffix, result) => {
@@ -58,7 +58,7 @@ struct Workload {
     stale: u64,
 }
 
-fn history(random: &mut Random, initial: Text<'static>, workload: &Workload) -> Vec<Op<'static>> {
+fn random_history(random: &mut Random, initial: Text<'static>, workload: &Workload) -> Vec<Op<'static>> {
     let &Workload { length, overlap, values, appends, timeouts, stale } = workload;
     let mut versions = vec![initial];
     let op = |n: u64| {
@@ -85,7 +85,7 @@ fn history(random: &mut Random, initial: Text<'static>, workload: &Workload) -> 
     (0..length).map(op).collect()
 }
 
-fn small(seed: u64) -> (Text<'static>, Vec<Op<'static>>) {
+fn small_history(seed: u64) -> (Text<'static>, Vec<Op<'static>>) {
     let mut random = Random(seed);
     let initial = random.value(6);
     let workload = Workload {
@@ -96,14 +96,14 @@ fn small(seed: u64) -> (Text<'static>, Vec<Op<'static>>) {
         timeouts: 15 * random.below(3),
         stale: 70,
     };
-    (initial, history(&mut random, initial, &workload))
+    (initial, random_history(&mut random, initial, &workload))
 }
 
 #[test]
-fn the_search_agrees_with_brute_force_and_each_approximation_errs_on_its_own_side() {
-    let (mut verdicts, mut errors) = ([0; 2], [0; 2]);
+fn sweep_matches_brute_force_and_approximation_errors_are_one_sided() {
+    let (mut verdicts, mut wrong_verdicts) = ([0; 2], [0; 2]);
     for seed in 0..20_000 {
-        let (initial, ops) = small(seed);
+        let (initial, ops) = small_history(seed);
         let expected = is_linearizable(initial, &ops);
         verdicts[usize::from(expected)] += 1;
         assert_eq!(violation(initial, &ops, STEPS).unwrap().is_none(), expected, "seed {seed}: {ops:?}");
@@ -114,38 +114,38 @@ fn the_search_agrees_with_brute_force_and_each_approximation_errs_on_its_own_sid
                 let passed = Sweep::new(initial, &ops).run(&mut limits).unwrap().is_none();
                 let may_err = limits.overflowed && passed == (overflow == Overflow::Merge);
                 assert!(passed == expected || may_err, "seed {seed}, {overflow:?} at {width}: {ops:?}");
-                errors[usize::from(passed)] += usize::from(passed != expected);
+                wrong_verdicts[usize::from(passed)] += usize::from(passed != expected);
             }
         }
     }
     assert!(verdicts.iter().all(|&count| count > 3_000), "{verdicts:?}");
-    assert!(errors.iter().all(|&count| count > 10), "{errors:?}");
+    assert!(wrong_verdicts.iter().all(|&count| count > 10), "{wrong_verdicts:?}");
 }
 
 #[test]
-fn a_contradiction_is_sufficient_and_minimal() {
+fn shrunk_violation_is_sufficient_and_minimal() {
     for seed in 0..5_000 {
-        let (initial, ops) = small(seed);
-        let Some(offender) = offender(initial, &ops, &mut Budget::new(STEPS)).unwrap() else { continue };
-        let kept = core(initial, &ops, offender, STEPS);
-        assert!(!is_linearizable(initial, &requiring(&ops, &kept)), "seed {seed}");
+        let (initial, ops) = small_history(seed);
+        let Some(offender) = find_offender(initial, &ops, &mut Budget::new(STEPS)).unwrap() else { continue };
+        let kept = minimal_core(initial, &ops, offender, STEPS);
+        assert!(!is_linearizable(initial, &require_only(&ops, &kept)), "seed {seed}");
         for row in 0..kept.len() {
-            let fewer = [&kept[..row], &kept[row + 1..]].concat();
-            assert!(is_linearizable(initial, &requiring(&ops, &fewer)), "seed {seed}");
+            let subset = [&kept[..row], &kept[row + 1..]].concat();
+            assert!(is_linearizable(initial, &require_only(&ops, &subset)), "seed {seed}");
         }
     }
 }
 
 #[test]
-fn a_small_budget_never_changes_a_verdict() {
+fn small_budget_never_gives_wrong_verdict() {
     let mut undecided = 0;
     for seed in 0..3_000 {
-        let (initial, ops) = small(seed);
+        let (initial, ops) = small_history(seed);
         match violation(initial, &ops, seed % 100) {
             Ok(None) => assert!(is_linearizable(initial, &ops), "seed {seed}"),
             Ok(Some(mut kept)) => {
                 kept.retain(|&position| ops[position].required);
-                assert!(!is_linearizable(initial, &requiring(&ops, &kept)), "seed {seed}");
+                assert!(!is_linearizable(initial, &require_only(&ops, &kept)), "seed {seed}");
             }
             Err(Undecided) => undecided += 1,
         }
@@ -154,12 +154,12 @@ fn a_small_budget_never_changes_a_verdict() {
 }
 
 #[test]
-fn a_stale_read_after_a_long_history_of_repeated_values_shrinks_to_three_operations() {
+fn stale_read_after_long_history_shrinks_to_three_operations() {
     for (seed, (overlap, timeouts, appends)) in
         (0..).zip([(5, 0, false), (5, 5, false), (12, 0, false), (4, 0, true)])
     {
         let workload = Workload { length: 2_000, overlap, values: 5, appends, timeouts, stale: 0 };
-        let mut ops = history(&mut Random(seed), None, &workload);
+        let mut ops = random_history(&mut Random(seed), None, &workload);
         assert_eq!(violation(None, &ops, STEPS), Ok(None), "seed {seed}");
         let stale = [Action::Write(Some("x")), Action::Write(Some("y")), Action::Read(Some("x"))];
         ops.extend((1 << 40..).zip(stale).map(|(n, action)| Op::new(action, 2 * n, Some(2 * n + 1))));

@@ -1,17 +1,17 @@
 //! The file of `--save`: verified before the search, written during it, and removed when it finishes.
 
-use crate::args::Common;
+use crate::args::GlobalArgs;
 use crate::atomic_file::{probe, write_with};
 use crate::command_line;
 use crate::error::Error;
-use crate::output::{say, verdict_on};
+use crate::output::{eprint, report_write_error};
 use std::fmt::Display;
 use std::fs::{File, remove_file};
 use std::io::{self, BufReader, ErrorKind, Read};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use whitewater_campaign::explore::{Identity, Saved, Search};
+use whitewater_campaign::explore::{Search, SearchCheckpoint, SearchIdentity};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_sim::explore::fingerprint;
 
@@ -24,27 +24,28 @@ const SEARCH_PER_WRITE: u32 = 20;
 /// The checkpoint file of a search.
 pub(super) struct Checkpoint<'a> {
     file: &'a Path,
-    identity: Identity,
-    opened: Instant,
+    identity: SearchIdentity,
+    opened_at: Instant,
     /// When the next checkpoint is due, in milliseconds after `opened`.
-    due: AtomicU64,
+    due_ms: AtomicU64,
 }
 
 impl<'a> Checkpoint<'a> {
-    /// Checks that the file can be written, and reads the position in it if that can be trusted.
+    /// Checks that the file is writable, and loads the saved search state if it matches this search.
     pub(super) fn open(
         file: &'a Path,
         search: &Search,
         exemptions: &Exemptions,
-        common: &Common,
-    ) -> Result<(Self, Option<Saved>), Error> {
-        probe(file).map_err(|error| verdict_on(&file.display().to_string(), &error))?;
-        let identity = Identity::of(search, code_hash(common)).waiving(exemptions);
-        let read = File::open(file).and_then(|open| Saved::read_for(identity, &mut BufReader::new(open)));
-        let due = AtomicU64::new(INTERVAL.as_millis() as u64);
-        let checkpoint = Self { file, identity, opened: Instant::now(), due };
-        let from = match read {
-            Ok(read) => read.map_err(|why| checkpoint.warn_of_restart(why)).ok(),
+        common: &GlobalArgs,
+    ) -> Result<(Self, Option<SearchCheckpoint>), Error> {
+        probe(file).map_err(|error| report_write_error(&file.display().to_string(), &error))?;
+        let identity = SearchIdentity::of(search, code_hash(common)).with_waivers(exemptions);
+        let saved = File::open(file)
+            .and_then(|input| SearchCheckpoint::read_for(identity, &mut BufReader::new(input)));
+        let due_ms = AtomicU64::new(INTERVAL.as_millis() as u64);
+        let checkpoint = Self { file, identity, opened_at: Instant::now(), due_ms };
+        let resume_from = match saved {
+            Ok(saved) => saved.map_err(|reason| checkpoint.warn_of_restart(reason)).ok(),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => {
                 return Err(Error::usage(format!(
@@ -53,47 +54,47 @@ impl<'a> Checkpoint<'a> {
                 )));
             }
         };
-        Ok((checkpoint, from))
+        Ok((checkpoint, resume_from))
     }
 
-    pub(super) fn warn_of_restart(&self, why: impl Display) {
-        say(format_args!("warning: {}: {why}; restarting the search", self.file.display()));
+    pub(super) fn warn_of_restart(&self, reason: impl Display) {
+        eprint(format_args!("warning: {}: {reason}; restarting the search", self.file.display()));
     }
 
     pub(super) fn is_due(&self) -> bool {
-        self.opened.elapsed() >= Duration::from_millis(self.due.load(Ordering::Relaxed))
+        self.opened_at.elapsed() >= Duration::from_millis(self.due_ms.load(Ordering::Relaxed))
     }
 
     /// Writes a periodic checkpoint. The search continues if that fails.
-    pub(super) fn write_if_due(&self, position: Option<&Saved>) {
+    pub(super) fn write_if_due(&self, position: Option<&SearchCheckpoint>) {
         if !self.is_due() {
             return;
         }
-        let began = Instant::now();
+        let started = Instant::now();
         if let Some(Err(error)) = position.map(|position| self.write(position)) {
-            say(format_args!("warning: cannot write the checkpoint {}: {error}", self.file.display()));
+            eprint(format_args!("warning: cannot write the checkpoint {}: {error}", self.file.display()));
         }
-        let due = self.opened.elapsed() + INTERVAL.max(began.elapsed() * SEARCH_PER_WRITE);
-        self.due.store(due.as_millis() as u64, Ordering::Relaxed);
+        let due = self.opened_at.elapsed() + INTERVAL.max(started.elapsed() * SEARCH_PER_WRITE);
+        self.due_ms.store(due.as_millis() as u64, Ordering::Relaxed);
     }
 
     /// Saves an unfinished search. A finished one leaves no file, so its result is never reused.
-    pub(super) fn finish(self, rest: Option<&Saved>) -> Result<(), Error> {
-        let done = match rest {
-            Some(rest) => self.write(rest),
+    pub(super) fn finish(self, remaining: Option<&SearchCheckpoint>) -> Result<(), Error> {
+        let result = match remaining {
+            Some(remaining) => self.write(remaining),
             None if self.file.exists() => remove_file(self.file),
             None => Ok(()),
         };
-        done.map_err(|error| verdict_on(&self.file.display().to_string(), &error))
+        result.map_err(|error| report_write_error(&self.file.display().to_string(), &error))
     }
 
-    fn write(&self, position: &Saved) -> io::Result<()> {
+    fn write(&self, position: &SearchCheckpoint) -> io::Result<()> {
         write_with(self.file, |out| position.write_for(self.identity, out))
     }
 }
 
 /// A hash of this executable, of the program's command, and of the files that the command names.
-fn code_hash(common: &Common) -> u64 {
+fn code_hash(common: &GlobalArgs) -> u64 {
     let (command, folder) = (common.program.as_deref(), common.program_folder.clone().unwrap_or_default());
     let words = command.and_then(command_line::split).unwrap_or_default();
     let files = std::env::current_exe().into_iter().chain(words.iter().map(|word| folder.join(word)));

@@ -6,38 +6,38 @@
 use crate::args::Replay;
 use crate::commands::replay::completion::Completion;
 use crate::error::Error;
-use crate::output::destination::Place;
-use crate::output::{Output, print_error, spare_inputs};
+use crate::output::destination::Destination;
+use crate::output::{Output, print_error, protect_inputs};
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Editor};
 use std::io::{self, BufRead, IsTerminal};
 use std::path::Path;
 use std::slice;
-use whitewater_campaign::debug::command::{Command, Goal};
-use whitewater_campaign::debug::{Answer, Debugger, Input};
-use whitewater_report::debug::{answer, cannot, mistaken, prompt, response};
-use whitewater_report::page::{Page, Style};
-use whitewater_scenario::predicate::Mistake;
+use whitewater_campaign::debug::command::{Command, GotoTarget};
+use whitewater_campaign::debug::{Debugger, Input, Response};
+use whitewater_report::debugger::{answer, command_error, prompt, response, syntax_error};
+use whitewater_report::styled::{Style, StyledText};
+use whitewater_scenario::predicate::SyntaxError;
 
-/// The first line at the prompt.
+/// The hint that is printed above the first prompt.
 const HINT: &str = "  Type `why` for an explanation, `g violation` to jump to it, or `help`.";
 
-/// The same for a run without a violation.
+/// The hint for a run without a violation.
 const PASSING_HINT: &str = "  Type `s` to step, `g STEP` to jump, `p` to see the nodes, or `help`.";
 
 /// The debugger commands from the command line. They are parsed before anything runs.
 pub(crate) struct Script {
-    /// Commands that go to the first place.
-    opening: Vec<Input>,
-    /// Commands to carry out there, each with its text.
+    /// The commands that move to the initial position, from `--break` and `--to`.
+    setup: Vec<Input>,
+    /// The `--exec` commands to run from there, each with its source text.
     exec: Vec<(String, Input)>,
     /// Whether to read more commands from standard input.
     interactive: bool,
 }
 
 /// Returns true if the arguments ask for the debugger.
-pub(crate) fn is_wanted(replay: &Replay) -> bool {
+pub(crate) fn wants_debugger(replay: &Replay) -> bool {
     replay.interactive || replay.exec.is_some() || replay.to.is_some() || replay.break_at.is_some()
 }
 
@@ -47,72 +47,73 @@ impl Script {
     /// # Errors
     ///
     /// Returns an error if an argument is not valid.
-    pub(crate) fn of(replay: &Replay, nodes: u8) -> Result<Self, Error> {
-        let mut opening = Vec::new();
+    pub(crate) fn parse(replay: &Replay, nodes: u8) -> Result<Self, Error> {
+        let mut setup = Vec::new();
         if let Some(text) = &replay.break_at {
-            let trap = Input::breakpoint(text, nodes).map_err(|mistake| refuse("--break", text, &mistake))?;
-            opening.extend([trap, Command::Go(Goal::Hit(1)).into()]);
+            let breakpoint =
+                Input::breakpoint(text, nodes).map_err(|error| usage_error("--break", text, &error))?;
+            setup.extend([breakpoint, Command::Go(GotoTarget::Hit(1)).into()]);
         }
-        opening.extend(replay.to.map(|step| Input::from(Command::Go(Goal::Step(step)))));
+        setup.extend(replay.to.map(|step| Input::from(Command::Go(GotoTarget::Step(step)))));
         let exec = replay.exec.as_deref().unwrap_or("").split(';');
         let exec = exec.filter_map(|text| {
             let text = text.trim();
-            let read = Input::parse(text, nodes).map_err(|mistake| refuse("--exec", text, &mistake));
-            read.transpose().map(|read| read.map(|command| (text.to_owned(), command)))
+            let parsed = Input::parse(text, nodes).map_err(|error| usage_error("--exec", text, &error));
+            parsed.transpose().map(|parsed| parsed.map(|command| (text.to_owned(), command)))
         });
-        Ok(Self { opening, exec: exec.collect::<Result<_, _>>()?, interactive: replay.interactive })
+        Ok(Self { setup, exec: exec.collect::<Result<_, _>>()?, interactive: replay.interactive })
     }
 }
 
-fn refuse(option: &str, text: &str, mistake: &Mistake) -> Error {
-    Error::usage(format!("{option}:\n{}", mistaken(text, mistake)))
+fn usage_error(option: &str, text: &str, error: &SyntaxError) -> Error {
+    Error::usage(format!("{option}:\n{}", syntax_error(text, error)))
 }
 
-/// A debugger and the output for its answers.
+/// An interactive or scripted debugger session.
 pub(crate) struct Session<'a> {
     debugger: Debugger,
     output: &'a mut Output,
     /// The capsule, which must never be overwritten.
     capsule: &'a Path,
     /// The command that an empty line repeats.
-    last: Option<Input>,
+    last_command: Option<Input>,
 }
 
 impl<'a> Session<'a> {
     /// Starts a session.
     pub(crate) fn new(debugger: Debugger, output: &'a mut Output, capsule: &'a Path) -> Self {
-        Self { debugger, output, capsule, last: None }
+        Self { debugger, output, capsule, last_command: None }
     }
 
-    /// Carries out the commands of the script, then those from standard input.
+    /// Executes the commands of the script, then those from standard input.
     pub(crate) fn run(mut self, script: &Script) {
-        for command in &script.opening {
-            if let told @ Answer::Cannot(_) = self.debugger.execute(command) {
-                self.output.page(&answer(&self.debugger, &told));
+        for command in &script.setup {
+            if let reply @ Response::Cannot(_) = self.debugger.execute(command) {
+                self.output.write_styled(&answer(&self.debugger, &reply));
             }
         }
-        if !script.opening.is_empty() && script.exec.is_empty() {
-            self.arrived(script.interactive);
+        if !script.setup.is_empty() && script.exec.is_empty() {
+            self.print_position(script.interactive);
         }
         for (text, command) in &script.exec {
             self.echo(text);
-            if self.obey(command) {
+            if self.execute(command) {
                 return;
             }
         }
         if script.interactive {
-            match io::stdin().is_terminal() && io::stdout().is_terminal() && self.output.is_standard() {
+            match io::stdin().is_terminal() && io::stdout().is_terminal() && self.output.is_stdout() {
                 true => self.edit_lines(),
                 false => self.read_lines(),
             }
         }
     }
 
-    /// Prints the place to which the options have led.
-    fn arrived(&mut self, interactive: bool) {
+    /// Prints the position and state that `--break` or `--to` reached.
+    fn print_position(&mut self, interactive: bool) {
         let lines = if interactive { 0 } else { usize::MAX };
         for command in [Command::Trace(lines), Command::Where, Command::Print(None)] {
-            self.obey(&command.into());
+            self.execute(&command.into());
         }
     }
 
@@ -122,15 +123,15 @@ impl<'a> Session<'a> {
         let Ok(mut editor) = Editor::<Completion, DefaultHistory>::with_config(config) else {
             return self.read_lines();
         };
-        editor.set_helper(Some(Completion::of(self.debugger.plan().nodes)));
-        let mut hint = Page::new();
-        let has_failed = self.debugger.recording().verdict.failures().next().is_some();
+        editor.set_helper(Some(Completion::new(self.debugger.plan().nodes)));
+        let mut hint = StyledText::new();
+        let has_failed = self.debugger.stop_index().verdict.failures().next().is_some();
         hint.add(Style::Dim, if has_failed { HINT } else { PASSING_HINT }).end_line();
-        self.output.page(&hint);
+        self.output.write_styled(&hint);
         loop {
             match editor.readline(&prompt(&self.debugger)) {
                 Ok(line) => {
-                    if self.line(&line) {
+                    if self.execute_line(&line) {
                         return;
                     }
                 }
@@ -146,54 +147,59 @@ impl<'a> Session<'a> {
             let Ok(line) = line else { return };
             let line = String::from_utf8_lossy(&line).trim().to_owned();
             self.echo(&line);
-            if self.line(&line) || self.output.is_closed() {
+            if self.execute_line(&line) || self.output.is_closed() {
                 return;
             }
         }
     }
 
     fn echo(&mut self, text: &str) {
-        let mut page = Page::new();
-        page.add(Style::Dim, "> ").add(Style::Strong, text.replace(char::is_control, " ")).end_line();
-        self.output.page(&page);
+        let mut output = StyledText::new();
+        output.add(Style::Dim, "> ").add(Style::Strong, text.replace(char::is_control, " ")).end_line();
+        self.output.write_styled(&output);
     }
 
-    /// Carries out a line. Returns true if it ends the session.
-    fn line(&mut self, line: &str) -> bool {
-        match Input::parse(line, self.debugger.plan().nodes) {
+    /// Parses and executes a line. Returns true if it ends the session.
+    fn execute_line(&mut self, execute_line: &str) -> bool {
+        match Input::parse(execute_line, self.debugger.plan().nodes) {
             Ok(Some(command)) => {
-                self.last = Some(command.clone());
-                self.obey(&command)
+                self.last_command = Some(command.clone());
+                self.execute(&command)
             }
-            Ok(None) => self.last.clone().is_some_and(|last| self.obey(&last)),
-            Err(mistake) => {
-                self.output.page(&mistaken(line, &mistake));
+            Ok(None) => self.last_command.clone().is_some_and(|last_command| self.execute(&last_command)),
+            Err(error) => {
+                self.output.write_styled(&syntax_error(execute_line, &error));
                 false
             }
         }
     }
 
-    /// Carries out a command and prints the answer. Returns true if it ends the session.
-    fn obey(&mut self, command: &Input) -> bool {
-        let told = self.debugger.execute(command);
-        let refused =
-            if let Answer::Save(file, text) = &told { self.save(Path::new(file), text).err() } else { None };
-        let page = refused.map_or_else(|| response(&self.debugger, command, &told), |why| cannot(&why));
-        self.output.page(&page);
-        told == Answer::Quit
+    /// Executes a command and prints the response. Returns true if it ends the session.
+    fn execute(&mut self, command: &Input) -> bool {
+        let reply = self.debugger.execute(command);
+        let save_error = if let Response::Save(file, text) = &reply {
+            self.save(Path::new(file), text).err()
+        } else {
+            None
+        };
+        let output = save_error
+            .map_or_else(|| response(&self.debugger, command, &reply), |reason| command_error(&reason));
+        self.output.write_styled(&output);
+        reply == Response::Quit
     }
 
     /// Writes a scenario to a new file. It never overwrites the capsule or another file.
     fn save(&self, file: &Path, text: &str) -> Result<(), String> {
-        if spare_inputs(Some(file), slice::from_ref(&self.capsule.to_owned())).map_err(print_error).is_err() {
+        if protect_inputs(Some(file), slice::from_ref(&self.capsule.to_owned())).map_err(print_error).is_err()
+        {
             return Err("cannot overwrite the capsule; choose another file name".to_owned());
         }
         if file.is_file() {
             return Err(format!("{} already exists; choose another file name", file.display()));
         }
-        let written = Place::open(Some(file)).and_then(|mut place| {
-            place.write(text.as_bytes())?;
-            place.finish()
+        let written = Destination::open(Some(file)).and_then(|mut destination| {
+            destination.write(text.as_bytes())?;
+            destination.finish()
         });
         written.map_err(|error| format!("cannot write {}: {error}", file.display()))
     }

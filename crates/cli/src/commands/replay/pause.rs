@@ -2,18 +2,18 @@
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::single_run::refuse;
-use crate::output::{Output, say};
+use crate::input::single_run::usage_error;
+use crate::output::{Output, eprint};
 use crate::program::attach::{trap_if_debugged, wait_for_debugger};
-use crate::replay::selection::{Selection, exemption_notes, exit_of};
+use crate::replay::selection::{Selection, exemption_notes, verdict_exit};
 use std::ops::ControlFlow;
 use whitewater_campaign::batch::Batch;
-use whitewater_campaign::failure::counterpart;
+use whitewater_campaign::finding::matching_finding;
 use whitewater_check::types::At;
-use whitewater_report::debug::result;
-use whitewater_sim::expectations::span;
+use whitewater_report::debugger::result;
+use whitewater_sim::expectations::format_duration;
 use whitewater_sim::run::Settings;
-use whitewater_sim::scene::{Scene, Spectator};
+use whitewater_sim::scene::{ClusterState, RunObserver};
 use whitewater_systems::program::{NAME, pause_at_next_event};
 
 struct Pause {
@@ -21,8 +21,8 @@ struct Pause {
     is_external: bool,
 }
 
-impl Spectator for Pause {
-    fn sees(&mut self, _: &dyn Scene) -> ControlFlow<()> {
+impl RunObserver for Pause {
+    fn sees(&mut self, _: &dyn ClusterState) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
 
@@ -31,17 +31,17 @@ impl Spectator for Pause {
     }
 }
 
-fn announce(At { time, step, node }: At) {
-    say(format_args!("Paused before step {step}: {node} at {}. Timeouts are off.", span(time)));
+fn print_pause_notice(At { time, step, node }: At) {
+    eprint(format_args!("Paused before step {step}: {node} at {}. Timeouts are off.", format_duration(time)));
 }
 
-fn pause_program(at: At) {
-    announce(at);
+fn pause_program(position: At) {
+    print_pause_notice(position);
     pause_at_next_event();
 }
 
-fn pause_this_process(at: At) {
-    announce(at);
+fn pause_this_process(position: At) {
+    print_pause_notice(position);
     if !trap_if_debugged() {
         wait_for_debugger(std::process::id());
     }
@@ -58,19 +58,28 @@ pub(super) fn run(
     let plan = batch.plan(selection.seed);
     let pause = Pause { step, is_external: plan.system.name == NAME };
     let verdict = batch.new_runner().watched(plan, &Settings::default(), Box::new(pause));
-    let verdict = verdict.map_err(|refusal| selection.refuse(refusal, batch, program))?;
-    output.page(&exemption_notes(batch));
-    output.page(&result(&verdict));
+    let verdict = verdict.map_err(|refusal| selection.report_unsupported(refusal, batch, program))?;
+    output.write_styled(&exemption_notes(batch));
+    output.write_styled(&result(&verdict));
     output.finish()?;
     if verdict.steps < step {
-        let why = format!("the run ends at step {}; choose an earlier step for --pause-at", verdict.steps);
-        return Err(refuse(&selection.loaded, &why));
+        let message =
+            format!("the run ends at step {}; choose an earlier step for --pause-at", verdict.steps);
+        return Err(usage_error(&selection.loaded, &message));
     }
-    let Some(found) = selection.loaded.scenario.found() else { return Ok(exit_of(&verdict)) };
+    let Some(failure) = selection.loaded.scenario.recorded_failure() else {
+        return Ok(verdict_exit(&verdict));
+    };
     // Digests are not compared: for a capsule recorded with `--stop early`, that would take a second run.
-    if counterpart(&verdict, found).is_some_and(|finding| u64::from(finding.at.step.max(1)) == found.step) {
-        return Ok(Exit::of_failure(found.property));
+    if matching_finding(&verdict, failure)
+        .is_some_and(|violation| u64::from(violation.at.step.max(1)) == failure.step)
+    {
+        return Ok(Exit::of_failure(failure.property));
     }
-    say(format_args!("Not reproduced: the capsule records {} at step {}", found.property.name(), found.step));
+    eprint(format_args!(
+        "Not reproduced: the capsule records {} at step {}",
+        failure.property.name(),
+        failure.step
+    ));
     Ok(Exit::NotReproduced)
 }

@@ -3,36 +3,36 @@
 mod input;
 
 use crate::args::choices::ShrinkFormat;
-use crate::args::{Common, Shrink};
+use crate::args::{GlobalArgs, Shrink};
 use crate::campaign::shrink::Capsule;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::output::{Output, say};
-use crate::program::LONG;
+use crate::output::{Output, eprint};
+use crate::program::COMMAND_SHRINK_TIME;
 use crate::replay::selection::{Selection, exemption_notes};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use whitewater_campaign::shrink::How;
-use whitewater_report::shrunk::{json, page, told};
-use whitewater_report::words::counted;
-use whitewater_systems::Listed;
+use whitewater_campaign::shrink::ShrinkOptions;
+use whitewater_report::format::pluralize;
+use whitewater_report::shrunk::{summarize, summary_with_replay, to_json};
+use whitewater_systems::SystemEntry;
 
 /// Runs the command `shrink`.
 pub(crate) fn shrink(
     shrink: &Shrink,
-    common: &Common,
+    common: &GlobalArgs,
     program: &str,
-    systems: &[Listed],
+    systems: &[SystemEntry],
     stop: &AtomicBool,
 ) -> Result<Exit, Error> {
     let selection = Selection::load(&shrink.which, true, systems)?;
     let notes = exemption_notes(&selection.batch(program, systems)?);
     let (file, path) = (selection.loaded.file.clone(), input::destination(shrink, &selection, common)?);
-    let capsule = Capsule::new(input::recorded(selection, program, systems)?, &path, program, systems)?;
+    let capsule = Capsule::new(input::record_failure(selection, program, systems)?, &path, program, systems)?;
     if capsule.is_unmet_expectation {
-        return Err(input::refuse_expectation(&file));
+        return Err(input::reject_unmet_expectation(&file));
     }
-    if !capsule.is_as_it_says {
+    if !capsule.reproduces {
         return Err(Error::new(
             Exit::NotReproduced,
             format!(
@@ -44,9 +44,9 @@ pub(crate) fn shrink(
         input::save(&path, &capsule.text)?;
     }
     let mut output = Output::open(None, common.color)?;
-    let how = How { budget: shrink.budget, threads: shrink.threads.count() };
+    let options = ShrinkOptions { budget: shrink.budget, threads: shrink.threads.count() };
     let shrunk = capsule
-        .shrink(&how, false, LONG, stop)
+        .shrink(&options, false, COMMAND_SHRINK_TIME, stop)
         .map_err(|error| Error::new(Exit::Output, format!("{}: {error}", capsule.file())))?;
     let Some(shrunk) = shrunk else {
         return Err(Error::new(
@@ -54,17 +54,22 @@ pub(crate) fn shrink(
             format!("{}: the run does not violate {}", capsule.file(), capsule.property.name()),
         ));
     };
-    if how.is_exhausted_by(shrunk.spent) && !common.quiet {
-        let steps = counted(how.budget, "step");
-        say(format_args!("note: stopped after {steps}; a larger --budget may shrink it further"));
+    if options.is_exhausted_by(shrunk.spent) && !common.quiet {
+        let steps = pluralize(options.budget, "step");
+        eprint(format_args!("note: stopped after {steps}; a larger --budget may shrink it further"));
     }
     let exit = if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Held };
     match shrink.format {
         ShrinkFormat::Human => {
-            output.page(&notes);
-            output.page(&page(&told(&shrunk), capsule.property, program, &capsule.file()));
+            output.write_styled(&notes);
+            output.write_styled(&summary_with_replay(
+                &summarize(&shrunk),
+                capsule.property,
+                program,
+                &capsule.file(),
+            ));
         }
-        ShrinkFormat::Json => output.text(&json(&told(&shrunk), &capsule.file(), exit.code())),
+        ShrinkFormat::Json => output.text(&to_json(&summarize(&shrunk), &capsule.file(), exit.code())),
     }
     output.finish()?;
     Ok(exit)

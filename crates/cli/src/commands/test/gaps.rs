@@ -1,9 +1,9 @@
 //! Lists the features and options that a suite does not test, and what to declare to get them tested.
 
-use crate::input::batches::Row;
+use crate::input::batches::ScenarioRow;
 use crate::suite::Probe;
-use whitewater_report::result::Suite;
-use whitewater_systems::{Listed, program};
+use whitewater_report::test_report::Suite;
+use whitewater_systems::{SystemEntry, program};
 
 /// The options that enable parts of the suite, with the feature that each one tests.
 const FEATURES: [(&str, &str); 8] = [
@@ -17,15 +17,20 @@ const FEATURES: [(&str, &str); 8] = [
     ("lease_drift", "leases under clock drift"),
 ];
 
-/// Adds what these scenarios leave untested in the system.
-pub(super) fn record(suite: &mut Suite, rows: &[Row<'_>], system: &Listed, probe: &mut Probe) {
+/// Records in the suite which features of the system these scenarios do not test.
+pub(super) fn record_gaps(
+    suite: &mut Suite,
+    rows: &[ScenarioRow<'_>],
+    system: &SystemEntry,
+    probe: &mut Probe,
+) {
     let is_program = system.name == program::NAME;
-    let drawn = Suite::options(rows.iter().filter(|row| row.batch.is_ok()).map(|row| &row.subject));
-    let unset = FEATURES.into_iter().filter(|(option, _)| !drawn.contains_key(*option));
+    let used_options = Suite::options(rows.iter().filter(|row| row.batch.is_ok()).map(|row| &row.subject));
+    let unset = FEATURES.into_iter().filter(|(option, _)| !used_options.contains_key(*option));
     let (options, features): (Vec<_>, Vec<_>) = unset.filter(|(option, _)| !probe.has_option(option)).unzip();
     if !options.is_empty() {
         let options = options.join(", ");
-        let remedy = if is_program {
+        let hint = if is_program {
             format!("if implemented, add to `options` in `hello`: {options}")
         } else if probe.ignores_options {
             "`System::configure` accepts any option; reject unknown ones so that the rest are drawn"
@@ -33,28 +38,31 @@ pub(super) fn record(suite: &mut Suite, rows: &[Row<'_>], system: &Listed, probe
         } else {
             format!("if implemented, accept in `System::configure`: {options}")
         };
-        suite.omit(features.join(", "), remedy);
+        suite.omit(features.join(", "), hint);
     }
     if !probe.has_action("transfer") {
-        let how = if is_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
-        suite.omit("leadership transfer", format!("if implemented, declare {how}"));
+        let declaration = if is_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
+        suite.omit("leadership transfer", format!("if implemented, declare {declaration}"));
     }
     if probe.refuses_timeout() {
         suite.omit("forced election timeouts", "the election timer is declared unforceable");
     }
-    for (option, feature) in FEATURES.into_iter().filter(|(option, _)| drawn.get(*option) == Some(&(0, 0))) {
+    for (option, feature) in
+        FEATURES.into_iter().filter(|(option, _)| used_options.get(*option) == Some(&(0, 0)))
+    {
         suite.omit(feature, format!("{option} is always 0; allow other values"));
     }
-    let mut undrawn = declared_options(system, probe);
-    undrawn.retain(|option| !drawn.contains_key(*option));
-    if !undrawn.is_empty() {
-        let what = format!("other values of {}", undrawn.join(", "));
-        suite.omit(what, "list values or a range under [options] in whitewater.toml");
+    let mut unused_options = declared_options(system, probe);
+    unused_options.retain(|option| !used_options.contains_key(*option));
+    if !unused_options.is_empty() {
+        let gap = format!("other values of {}", unused_options.join(", "));
+        suite.omit(gap, "list values or a range under [options] in whitewater.toml");
     }
 }
 
-/// A program lists its options. For an adapter they are the words in `Listed::supports` that it accepts.
-fn declared_options(system: &Listed, probe: &mut Probe) -> Vec<&'static str> {
+/// The options that a system declares. A program lists them; for an adapter, they are the words in
+/// `SystemEntry::supports` that it accepts.
+fn declared_options(system: &SystemEntry, probe: &mut Probe) -> Vec<&'static str> {
     if system.name == program::NAME {
         return program::declared_options().iter().map(String::as_str).collect();
     }
@@ -62,7 +70,7 @@ fn declared_options(system: &Listed, probe: &mut Probe) -> Vec<&'static str> {
     let mut words: Vec<_> = system.supports.iter().flat_map(|phrase| phrase.split(is_separator)).collect();
     words.sort_unstable();
     words.dedup();
-    // `honest_after` and `honest_in` control planted bugs, not the node.
+    // `disabled_after` and `disabled_in` control planted bugs, not the node.
     words.retain(|word| !word.starts_with("honest_") && probe.has_option(word));
     words
 }

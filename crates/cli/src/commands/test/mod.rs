@@ -4,36 +4,36 @@ mod budget;
 mod gaps;
 mod record;
 
-use crate::args::{Common, Test};
-use crate::campaign::engine::{Campaign, Hooks, jobs};
-use crate::campaign::retry::regressions::{self, Retried, Target};
+use crate::args::{GlobalArgs, Test};
+use crate::campaign::engine::{Campaign, Hooks, build_jobs};
+use crate::campaign::retry::regressions::{self, RegressionResults, RegressionTarget};
 use crate::commands::test::budget::Budget;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::batches::{Row, prepare, rows, with_unique_names};
-use crate::input::load::Loaded;
-use crate::input::overrides::{has_default_conditions, own_system};
-use crate::input::systems::selected;
-use crate::output::say;
+use crate::input::batches::{ScenarioRow, build_rows, load_scenarios, require_unique_names};
+use crate::input::load::LoadedScenario;
+use crate::input::overrides::{custom_system, has_default_conditions};
+use crate::input::systems::select_system;
+use crate::output::eprint;
 use crate::project::Project;
-use crate::suite::{self, ENTRIES, Entry, Probe};
+use crate::suite::{self, ENTRIES, Probe, SuiteEntry};
 use std::sync::atomic::AtomicBool;
-use whitewater_campaign::fuzz::How;
+use whitewater_campaign::fuzz::FuzzOptions;
 use whitewater_campaign::shard::Shard;
+use whitewater_report::format::pluralize;
 use whitewater_report::internal::SuiteExt;
-use whitewater_report::result::{Suite, TestReport};
 use whitewater_report::subject::{announcement, quoted};
-use whitewater_report::words::counted;
+use whitewater_report::test_report::{Suite, TestReport};
 use whitewater_scenario::predicate::nearest;
 use whitewater_scenario::scenario::{Seeds, fields};
-use whitewater_systems::Listed;
+use whitewater_systems::SystemEntry;
 
 /// Runs the command `test`.
 pub(crate) fn test(
     test: &Test,
-    common: &Common,
+    common: &GlobalArgs,
     program: &str,
-    systems: &[Listed],
+    systems: &[SystemEntry],
     stop: &AtomicBool,
 ) -> Result<Exit, Error> {
     let project = common.project.as_ref();
@@ -44,42 +44,44 @@ pub(crate) fn test(
     let system = system_under_test(test, common, systems)?;
     let budget = Budget::new(test, project, system.name)?;
     let mut probe = Probe::new(system);
-    let mut entries: Vec<&Entry> =
-        ENTRIES.iter().filter(|entry| entry.missing(&mut probe).is_none()).collect();
-    let (shares, supported) = (entries.iter().map(|entry| entry.share).sum(), entries.len());
-    // `--set` only has to fit the selected scenarios.
+    let mut entries: Vec<&SuiteEntry> =
+        ENTRIES.iter().filter(|entry| entry.missing_feature(&mut probe).is_none()).collect();
+    let (total_shares, supported) = (entries.iter().map(|entry| entry.share).sum(), entries.len());
+    // `--set` only has to be valid for the selected scenarios.
     entries.retain(|entry| test.changes.settings.is_empty() || is_selected(test, &entry.path()));
-    let own = project.into_iter().flat_map(|project| project.scenarios.iter().cloned());
-    let args = test.campaign(own.chain(entries.iter().map(|entry| entry.path().into())).collect());
-    let loaded = prepare(&args.runs, common, program, systems)?;
+    let project_scenarios = project.into_iter().flat_map(|project| project.scenarios.iter().cloned());
+    let args =
+        test.fuzz_args(project_scenarios.chain(entries.iter().map(|entry| entry.path().into())).collect());
+    let loaded = load_scenarios(&args.runs, common, program, systems)?;
     reject_capsules(&loaded)?;
-    let mut loaded = with_unique_names(loaded)?;
-    for one in loaded.iter_mut().filter(|one| suite::contains(&one.file)) {
-        // If the user's options rule one out, it is reported as skipped.
-        (one.name, one.by_name) = (one.file.clone(), false);
+    let mut loaded = require_unique_names(loaded)?;
+    for scenario in loaded.iter_mut().filter(|scenario| suite::contains(&scenario.file)) {
+        // A suite scenario that the user's options rule out is reported as skipped, not as an error.
+        (scenario.name, scenario.is_explicit) = (scenario.file.clone(), false);
     }
     project.map_or(Ok(()), |project| check_skipped_names(project, &loaded))?;
-    let asked = args.runs.asked(program);
-    let mut rows = rows(&loaded, None, &asked, systems)?;
-    let all_jobs = jobs(&rows, &test.folder.report_dir);
+    let command_options = args.runs.command_options(program);
+    let mut rows = build_rows(&loaded, None, &command_options, systems)?;
+    let all_jobs = build_jobs(&rows, &test.folder.report_dir);
     let mut suite = Suite::new(&test.profile, budget.steps, budget.first_seed);
-    gaps::record(&mut suite, &rows, system, &mut probe);
+    gaps::record_gaps(&mut suite, &rows, system, &mut probe);
     if project.is_some_and(|project| project.ordered_links) {
         suite.omit("reordering on a link", "remove `ordered_links` if your transport can reorder");
     }
     if project.is_some_and(|project| project.ordered_writes) {
         suite.omit("reordering of unsynced writes", "remove `ordered_writes` if your storage can reorder");
     }
-    assign_seeds(&mut rows, &budget, shares, test.only.is_empty(), &mut suite);
+    assign_seeds(&mut rows, &budget, total_shares, test.only.is_empty(), &mut suite);
     if test.regressions {
         rows.clear();
     } else {
-        select(&mut rows, supported - entries.len(), test, &budget, &mut suite)?;
-        check_words(test, &loaded)?;
-        announce(&rows, test, &budget, common);
+        filter_scenarios(&mut rows, supported - entries.len(), test, &budget, &mut suite)?;
+        check_name_filters(test, &loaded)?;
+        print_plan(&rows, test, &budget, common);
     }
-    let has_bounds =
-        |row: &Row<'_>| suite::entry(&row.subject.file).is_some_and(|entry| entry.keeps_bounds(system.name));
+    let has_bounds = |row: &ScenarioRow<'_>| {
+        suite::entry(&row.subject.file).is_some_and(|entry| entry.has_performance_bounds(system.name))
+    };
     if !has_default_conditions(&test.changes) && rows.iter().any(has_bounds) {
         suite.omit("performance bounds", "they apply only without [options], [assume] and --set");
     }
@@ -88,47 +90,59 @@ pub(crate) fn test(
         let file = quoted(&file.to_string_lossy());
         suite.omit(format!("THE SYSTEM IN {file}"), format!("pass --project {file}"));
     }
-    let target = Target {
-        asked: &asked,
+    let target = RegressionTarget {
+        command_options: &command_options,
         system,
         common,
-        changes: &test.changes,
+        overrides: &test.changes,
         jobs: &all_jobs,
-        reports: &test.folder.report_dir,
+        report_dir: &test.folder.report_dir,
     };
-    let record = project.filter(|_| test.record_known_failures).map(|project| (project, budget.steps));
-    let mut saved = SavedRegressions { target, alone: test.regressions, stop, results: None, record };
+    let record_to = project.filter(|_| test.record_known_failures).map(|project| (project, budget.steps));
+    let mut hooks =
+        RegressionHooks { target, regressions_only: test.regressions, stop, results: None, record_to };
     let suite = (!test.regressions).then_some(suite);
-    Campaign { args: &args, rows: &rows, suite, common, program, systems, stop }.run(&mut saved)
+    Campaign { args: &args, rows: &rows, suite, common, program, systems, stop }.run(&mut hooks)
 }
 
-fn system_under_test<'a>(test: &Test, common: &Common, systems: &'a [Listed]) -> Result<&'a Listed, Error> {
+fn system_under_test<'a>(
+    test: &Test,
+    common: &GlobalArgs,
+    systems: &'a [SystemEntry],
+) -> Result<&'a SystemEntry, Error> {
     let chosen = test.changes.system.as_deref().or_else(|| common.project.as_ref()?.system_name());
-    let chosen = chosen.or(own_system(systems));
+    let chosen = chosen.or(custom_system(systems));
     if chosen.is_none() && test.changes.bugs.is_empty() {
-        let why = if common.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
+        let reason =
+            if common.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
         let level =
             if common.project.is_some() || common.project_flags.no_project { "note" } else { "warning" };
-        say(format_args!("{level}: {why}, so this tests the built-in Raft"));
-        // A project file in a subfolder has its own remedy.
+        eprint(format_args!("{level}: {reason}, so this tests the built-in Raft"));
+        // A project file in a subfolder gets its own hint.
         if common.unused_project.is_none() {
-            say("help: to test your own, put `program = \"COMMAND\"` in whitewater.toml");
+            eprint("help: to test your own, put `program = \"COMMAND\"` in whitewater.toml");
         }
     }
-    selected(&test.changes, systems)
+    select_system(&test.changes, systems)
 }
 
-/// Gives each scenario its part of the budget. With `may_omit`, drops optional ones that it cannot pay for.
-fn assign_seeds(rows: &mut Vec<Row<'_>>, budget: &Budget, shares: u64, may_omit: bool, suite: &mut Suite) {
+/// Divides the budget among the scenarios. With `may_omit`, drops optional ones that get no run.
+fn assign_seeds(
+    rows: &mut Vec<ScenarioRow<'_>>,
+    budget: &Budget,
+    total_shares: u64,
+    may_omit: bool,
+    suite: &mut Suite,
+) {
     let entries = || rows.iter().filter_map(|row| suite::entry(&row.subject.file));
-    let before = rows.len();
-    let own = (before - entries().count()) as u64;
-    rows.retain_mut(|Row { subject, batch }| {
+    let total = rows.len();
+    let project_count = (total - entries().count()) as u64;
+    rows.retain_mut(|ScenarioRow { subject, batch }| {
         subject.seeds = match (subject.scenario.seeds(), suite::entry(&subject.file)) {
             (Seeds::Fixed(_), _) => return true,
-            (Seeds::Free(_), None) => budget.project_seeds(&subject.scenario, own),
+            (Seeds::Free(_), None) => budget.project_seeds(&subject.scenario, project_count),
             (Seeds::Free(_), Some(entry)) => {
-                match budget.runs(entry.cost(budget.system), entry.share, shares) {
+                match budget.runs(entry.cost(budget.system), entry.share, total_shares) {
                     0 if entry.is_optional && may_omit => return false,
                     runs => budget.seeds(&subject.scenario, runs),
                 }
@@ -137,9 +151,9 @@ fn assign_seeds(rows: &mut Vec<Row<'_>>, budget: &Budget, shares: u64, may_omit:
         batch.iter_mut().for_each(|batch| batch.seeds = subject.seeds);
         true
     });
-    if rows.len() < before {
-        let what = counted((before - rows.len()) as u64, "longer scenario");
-        suite.omit(what, "use a larger --profile or --budget");
+    if rows.len() < total {
+        let gap = pluralize((total - rows.len()) as u64, "longer scenario");
+        suite.omit(gap, "use a larger --profile or --budget");
     }
 }
 
@@ -148,36 +162,39 @@ fn is_selected(test: &Test, name: &str) -> bool {
 }
 
 /// Checks that every word of `--only` occurs in the name of a scenario.
-fn check_words(test: &Test, loaded: &[Loaded]) -> Result<(), Error> {
-    let names = || loaded.iter().map(|one| one.name.clone()).chain(ENTRIES.iter().map(Entry::path));
+fn check_name_filters(test: &Test, loaded: &[LoadedScenario]) -> Result<(), Error> {
+    let names =
+        || loaded.iter().map(|scenario| scenario.name.clone()).chain(ENTRIES.iter().map(SuiteEntry::path));
     match test.only.iter().find(|word| names().all(|name| !name.contains(*word))) {
         None => Ok(()),
         Some(word) => Err(Error::usage(format!("--only {word} matches no scenario; `test -v` lists them"))),
     }
 }
 
-/// As a scenario, a capsule would pass while its bug exists.
-fn reject_capsules(loaded: &[Loaded]) -> Result<(), Error> {
-    let is_capsule = |one: &&Loaded| {
-        fields(one.scenario.text()).unwrap_or_default().iter().any(|field| field.name == "found")
+/// Rejects capsules: run as a scenario, a capsule would pass while its bug exists.
+fn reject_capsules(loaded: &[LoadedScenario]) -> Result<(), Error> {
+    let is_capsule = |scenario: &&LoadedScenario| {
+        fields(scenario.scenario.text()).unwrap_or_default().iter().any(|field| field.name == "found")
     };
     match loaded.iter().find(is_capsule) {
         None => Ok(()),
-        Some(one) => {
-            Err(Error::usage(format!("{} is a capsule; move it to the regressions folder", one.file)))
+        Some(scenario) => {
+            Err(Error::usage(format!("{} is a capsule; move it to the regressions folder", scenario.file)))
         }
     }
 }
 
 /// Checks that every `skip` names a scenario.
-fn check_skipped_names(project: &Project, loaded: &[Loaded]) -> Result<(), Error> {
-    let known = || loaded.iter().map(|one| one.name.as_str()).chain(ENTRIES.iter().map(|entry| entry.name()));
+fn check_skipped_names(project: &Project, loaded: &[LoadedScenario]) -> Result<(), Error> {
+    let known = || {
+        loaded.iter().map(|scenario| scenario.name.as_str()).chain(ENTRIES.iter().map(|entry| entry.name()))
+    };
     for (profile, table) in &project.profiles {
         let is_unknown = |name: &&String| !suite::contains(name) && known().all(|known| known != *name);
         if let Some(name) = table.skip.iter().find(is_unknown) {
             let help = nearest(name, known()).map_or_else(
                 || "`test -v` lists the scenarios".to_owned(),
-                |near| format!("did you mean `{near}`?"),
+                |suggestion| format!("did you mean `{suggestion}`?"),
             );
             let key = format!("profile.{profile}.skip");
             return Err(Error::diagnostics([project.error(
@@ -191,14 +208,14 @@ fn check_skipped_names(project: &Project, loaded: &[Loaded]) -> Result<(), Error
 }
 
 /// Applies the profile's `skip` and `--only`, and records what they leave out.
-fn select(
-    rows: &mut Vec<Row<'_>>,
+fn filter_scenarios(
+    rows: &mut Vec<ScenarioRow<'_>>,
     not_loaded: usize,
     test: &Test,
     budget: &Budget,
     suite: &mut Suite,
 ) -> Result<(), Error> {
-    let is_skipped = |row: &mut Row<'_>| {
+    let is_skipped = |row: &mut ScenarioRow<'_>| {
         let name = &row.subject.name;
         budget.skip.iter().any(|skip| skip == name || name.strip_prefix("suite/") == Some(skip))
     };
@@ -206,26 +223,26 @@ fn select(
     if !skipped.is_empty() {
         suite.omit(skipped.join(", "), format!("remove from `skip` in [profile.{}]", test.profile));
     }
-    let before = rows.len() + not_loaded;
+    let total = rows.len() + not_loaded;
     rows.retain(|row| is_selected(test, &row.subject.name));
     if rows.is_empty() {
         let message = "nothing ran: no scenario is selected; `test -v` lists them";
         return Err(Error::verbatim(Exit::NothingRan, [message]));
     }
-    if rows.len() < before {
-        suite.filter((before - rows.len()) as u64);
+    if rows.len() < total {
+        suite.filter((total - rows.len()) as u64);
     }
     Ok(())
 }
 
-fn announce(rows: &[Row<'_>], test: &Test, budget: &Budget, common: &Common) {
+fn print_plan(rows: &[ScenarioRow<'_>], test: &Test, budget: &Budget, common: &GlobalArgs) {
     if budget.is_random {
-        say(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
+        eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
     }
     if !common.quiet {
         let subjects: Vec<_> = rows.iter().map(|row| &row.subject).collect();
         let shard = test.shard.filter(|shard| *shard != Shard::WHOLE).map(|shard| format!(", shard {shard}"));
-        say(format_args!(
+        eprint(format_args!(
             "{}, profile {}{}",
             announcement(&subjects),
             test.profile,
@@ -235,27 +252,29 @@ fn announce(rows: &[Row<'_>], test: &Test, budget: &Budget, common: &Common) {
 }
 
 /// Retries the regressions before the campaign, and saves new ones after it.
-struct SavedRegressions<'a> {
-    target: Target<'a>,
-    alone: bool,
+struct RegressionHooks<'a> {
+    target: RegressionTarget<'a>,
+    regressions_only: bool,
     stop: &'a AtomicBool,
-    results: Option<Retried>,
+    results: Option<RegressionResults>,
     /// The project whose known failures are recorded, and the budget of the suite.
-    record: Option<(&'a Project, u64)>,
+    record_to: Option<(&'a Project, u64)>,
 }
 
-impl Hooks for SavedRegressions<'_> {
-    fn before(&mut self, how: How) -> bool {
-        self.results.insert(regressions::retry(&self.target, self.alone, how, self.stop)).has_failure()
+impl Hooks for RegressionHooks<'_> {
+    fn before(&mut self, options: FuzzOptions) -> bool {
+        self.results
+            .insert(regressions::run_regressions(&self.target, self.regressions_only, options, self.stop))
+            .has_failure()
     }
 
     fn after(&mut self, report: &mut TestReport) -> Result<(), Error> {
         if let Some(results) = self.results.take() {
             results.add_to(report);
         }
-        if let Some((project, budget)) = self.record {
-            record::record(report, project, budget)?;
+        if let Some((project, budget)) = self.record_to {
+            record::record_known_failures(report, project, budget)?;
         }
-        regressions::save(report, self.target.common)
+        regressions::save_regressions(report, self.target.common)
     }
 }

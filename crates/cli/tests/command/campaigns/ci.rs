@@ -1,7 +1,7 @@
-//! What services that run tests get to see: JUnit's XML, GitHub's annotations and the summary of a step.
+//! Output for CI services: JUnit XML, GitHub annotations and the GitHub step summary.
 
-use crate::common::{CALM, SCENARIOS, folder, folder_with, process, stderr, stdout, text};
-use crate::replay::made;
+use crate::common::{CALM_JSON, SCENARIOS, cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with};
+use crate::replay::figure_8_capsule;
 use std::fs;
 use std::path::Path;
 use std::process::Output;
@@ -9,116 +9,121 @@ use whitewater_sim::run::Settings;
 
 const BUG: [&str; 2] = ["--bug", "commits-older-term"];
 
-/// What the command does as a step of GitHub Actions, with this file for the summary.
-fn step(args: &[&str], summary: Option<&Path>) -> Output {
-    let mut process = process(args);
-    process.env("GITHUB_ACTIONS", "true");
+/// Runs the command as a GitHub Actions step, optionally with a step summary file.
+fn run_in_actions(args: &[&str], summary: Option<&Path>) -> Output {
+    let mut command = cli_command(args);
+    command.env("GITHUB_ACTIONS", "true");
     if let Some(summary) = summary {
-        process.env("GITHUB_STEP_SUMMARY", summary);
+        command.env("GITHUB_STEP_SUMMARY", summary);
     }
-    process.output().expect("the command starts")
+    command.output().expect("the command starts")
 }
 
-fn figure() -> String {
+fn figure_8_path() -> String {
     format!("{SCENARIOS}/paper/figure-8.json")
 }
 
 #[test]
-fn junit_has_a_case_for_what_failed_and_one_for_what_held() {
-    let folder = folder_with("junit", &[("calm.json", CALM)]);
-    let (file, figure) = (folder.join("calm.json"), figure());
-    let output =
-        process(&[&["run", text(&file), &figure, "--format", "junit"], &BUG[..]].concat()).output().unwrap();
+fn junit_output_has_test_cases_for_failed_and_passed_runs() {
+    let folder = temp_dir_with("junit", &[("calm.json", CALM_JSON)]);
+    let (file, figure) = (folder.join("calm.json"), figure_8_path());
+    let output = cli_command(&[&["run", path_str(&file), &figure, "--format", "junit"], &BUG[..]].concat())
+        .output()
+        .unwrap();
     assert_eq!(output.status.code(), Some(1));
-    let said = stdout(&output);
-    assert!(said.starts_with("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"whitewater\" tests=\"2\" failures=\"1\""), "{said}");
-    assert!(said.contains("<testcase classname=\"calm\" name=\"passing runs\" time=\"0\">"), "{said}");
+    let printed = stdout(&output);
+    assert!(printed.starts_with("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"whitewater\" tests=\"2\" failures=\"1\""), "{printed}");
+    assert!(printed.contains("<testcase classname=\"calm\" name=\"passing runs\" time=\"0\">"), "{printed}");
     assert!(
-        said.contains("<testcase classname=\"figure-8\" name=\"leader is missing a committed entry (leader_completeness)\" time=\"0\">"),
-        "{said}"
+        printed.contains("<testcase classname=\"figure-8\" name=\"leader is missing a committed entry (leader_completeness)\" time=\"0\">"),
+        "{printed}"
     );
-    assert!(said.ends_with("</testsuites>\n"), "{said}");
+    assert!(printed.ends_with("</testsuites>\n"), "{printed}");
 }
 
 #[test]
-fn annotations_are_a_form_of_their_own_everywhere() {
-    let figure = figure();
+fn github_format_prints_annotations_once_in_or_outside_actions() {
+    let figure = figure_8_path();
     let args = [&["run", &figure, "--format", "github"], &BUG[..]].concat();
-    let output = process(&args).output().unwrap();
-    let said = stdout(&output);
-    assert_eq!((output.status.code(), said.lines().count()), (Some(1), 2), "{said}");
-    assert!(said.contains("\n::notice title=whitewater::FAILED built-in Raft"), "{said}");
-    let begin = format!(
+    let output = cli_command(&args).output().unwrap();
+    let printed = stdout(&output);
+    assert_eq!((output.status.code(), printed.lines().count()), (Some(1), 2), "{printed}");
+    assert!(printed.contains("\n::notice title=whitewater::FAILED built-in Raft"), "{printed}");
+    let prefix = format!(
         "::error file={figure},title=figure-8%3A leader is missing a committed entry (leader_completeness)%2C \
          1 of 1 run::replay: whitewater run "
     );
-    assert!(said.starts_with(&begin) && said.contains("%0An"), "{said}");
-    assert_eq!(stdout(&step(&args, None)), said, "and not twice");
+    assert!(printed.starts_with(&prefix) && printed.contains("%0An"), "{printed}");
+    assert_eq!(stdout(&run_in_actions(&args, None)), printed, "and not twice");
 }
 
 #[test]
-fn on_github_annotations_follow_what_people_read_and_nothing_else() {
-    let figure = figure();
-    let args = |more: &[&'static str]| [&["run", figure.as_str()], &BUG[..], more].concat();
-    let plain = stdout(&process(&args(&[])).output().unwrap());
-    let said = stdout(&step(&args(&[]), None));
-    let (before, after) = said.split_at(plain.len());
+fn annotations_follow_text_output_but_never_json_on_stdout() {
+    let figure = figure_8_path();
+    let args = |extra: &[&'static str]| [&["run", figure.as_str()], &BUG[..], extra].concat();
+    let plain = stdout(&cli_command(&args(&[])).output().unwrap());
+    let printed = stdout(&run_in_actions(&args(&[]), None));
+    let (before, after) = printed.split_at(plain.len());
     assert_eq!(before, plain);
     assert!(after.starts_with("::error file=") && after.lines().count() == 1, "{after}");
-    assert_eq!(stdout(&step(&args(&["-q"]), None)).matches("::error").count(), 1);
-    let json = stdout(&step(&args(&["--format", "json"]), None));
+    assert_eq!(stdout(&run_in_actions(&args(&["-q"]), None)).matches("::error").count(), 1);
+    let json = stdout(&run_in_actions(&args(&["--format", "json"]), None));
     assert!(serde_json::from_str::<serde_json::Value>(&json).is_ok(), "{json}");
-    let folder = folder_with("github-file", &[("calm.json", CALM)]);
+    let folder = temp_dir_with("github-file", &[("calm.json", CALM_JSON)]);
     let out = folder.join("out.json");
-    let said = stdout(&step(&[&args(&["--format", "json", "-o"])[..], &[text(&out)]].concat(), None));
+    let printed =
+        stdout(&run_in_actions(&[&args(&["--format", "json", "-o"])[..], &[path_str(&out)]].concat(), None));
     assert!(
-        said.starts_with("::error file=") && said.lines().count() == 1,
-        "standard output is free: {said}"
+        printed.starts_with("::error file=") && printed.lines().count() == 1,
+        "standard output is free: {printed}"
     );
     let calm = folder.join("calm.json");
     assert_eq!(
-        stdout(&step(&["run", text(&calm)], None)),
+        stdout(&run_in_actions(&["run", path_str(&calm)], None)),
         "PASS calm  seed 1\nPASSED built-in Raft: 1 run passed, 0 failed\n"
     );
 }
 
 #[test]
-fn github_finds_the_file_whatever_folder_a_step_runs_in() {
-    let story = fs::read_to_string(figure()).unwrap();
-    let folder = folder_with("github-workspace", &[("models/raft/story.json", &story)]);
+fn annotation_paths_are_relative_to_the_github_workspace() {
+    let scenario = fs::read_to_string(figure_8_path()).unwrap();
+    let folder = temp_dir_with("github-workspace", &[("models/raft/story.json", &scenario)]);
     let file = folder.join("models/raft/story.json");
-    for (root, asked, shown) in [
+    for (root, argument, expected) in [
         (folder.clone(), "raft/story.json", "models/raft/story.json"),
         (folder.clone(), "../models/./raft/story.json", "models/raft/story.json"),
-        (folder.clone(), text(&file), "models/raft/story.json"),
+        (folder.clone(), path_str(&file), "models/raft/story.json"),
         (folder.join("elsewhere"), "raft/story.json", "raft/story.json"),
     ] {
-        for more in [&[][..], &["--format", "github"]] {
-            let mut process = process(&[&["run", asked][..], &BUG, more].concat());
-            process.envs([("GITHUB_ACTIONS", "true"), ("GITHUB_WORKSPACE", text(&root))]);
-            let said = stdout(&process.current_dir(folder.join("models")).output().unwrap());
-            assert!(said.contains(&format!("::error file={shown},")), "{asked}: {said}");
+        for extra in [&[][..], &["--format", "github"]] {
+            let mut command = cli_command(&[&["run", argument][..], &BUG, extra].concat());
+            command.envs([("GITHUB_ACTIONS", "true"), ("GITHUB_WORKSPACE", path_str(&root))]);
+            let printed = stdout(&command.current_dir(folder.join("models")).output().unwrap());
+            assert!(printed.contains(&format!("::error file={expected},")), "{argument}: {printed}");
         }
     }
 }
 
 #[test]
-fn other_services_get_no_annotations() {
-    let figure = figure();
+fn no_annotations_outside_github_actions() {
+    let figure = figure_8_path();
     let args = [&["run", &figure], &BUG[..]].concat();
-    let output = process(&args).env("GITHUB_ACTIONS", "false").output().unwrap();
+    let output = cli_command(&args).env("GITHUB_ACTIONS", "false").output().unwrap();
     assert!(!stdout(&output).contains("::error"));
-    let output = process(&args).env("GITHUB_STEP_SUMMARY", "").output().unwrap();
+    let output = cli_command(&args).env("GITHUB_STEP_SUMMARY", "").output().unwrap();
     assert_eq!((output.status.code(), stderr(&output).as_str()), (Some(1), ""));
 }
 
 #[test]
-fn the_summary_of_a_step_is_added_to_what_is_there() {
-    let folder = folder("step-summary");
-    let (file, figure) = (folder.join("summary.md"), figure());
+fn step_summary_is_appended_to_existing_content() {
+    let folder = temp_dir("step-summary");
+    let (file, figure) = (folder.join("summary.md"), figure_8_path());
     fs::write(&file, "before\n").unwrap();
     for _ in 0..2 {
-        assert_eq!(step(&[&["run", &figure], &BUG[..]].concat(), Some(&file)).status.code(), Some(1));
+        assert_eq!(
+            run_in_actions(&[&["run", &figure], &BUG[..]].concat(), Some(&file)).status.code(),
+            Some(1)
+        );
     }
     let text = fs::read_to_string(&file).unwrap();
     assert!(
@@ -131,34 +136,34 @@ fn the_summary_of_a_step_is_added_to_what_is_there() {
 }
 
 #[test]
-fn a_step_that_has_said_much_keeps_its_summary() {
-    // GitHub drops a summary of more than 1 MiB, with what other commands of the step have written.
-    let file = folder("step-summary-long").join("summary.md");
+fn step_summary_stays_within_the_1_mib_limit() {
+    // GitHub drops a step summary larger than 1 MiB, including what other commands wrote to it.
+    let file = temp_dir("step-summary-long").join("summary.md");
     fs::write(&file, "x".repeat((1 << 20) - 1_500)).unwrap();
     for _ in 0..8 {
-        step(&["run", &figure()], Some(&file));
+        run_in_actions(&["run", &figure_8_path()], Some(&file));
     }
     let text = fs::read_to_string(&file).unwrap();
     assert!(text.len() <= 1 << 20 && text.contains("## whitewater: PASSED built-in Raft"), "{}", text.len());
 }
 
 #[test]
-fn a_summary_that_cannot_be_written_is_74_and_the_results_are_there() {
-    let output = step(&["run", &figure()], Some(Path::new("/no/such/folder/summary.md")));
+fn unwritable_step_summary_exits_with_74_after_printing_results() {
+    let output = run_in_actions(&["run", &figure_8_path()], Some(Path::new("/no/such/folder/summary.md")));
     assert_eq!(output.status.code(), Some(74));
     assert_eq!(stdout(&output), "PASS figure-8  seed 8\nPASSED built-in Raft: 1 run passed, 0 failed\n");
-    let said = stderr(&output);
-    assert!(said.starts_with("error: cannot write /no/such/folder/summary.md: "), "{said}");
-    assert_eq!(said.lines().count(), 1, "{said}");
+    let errors = stderr(&output);
+    assert!(errors.starts_with("error: cannot write /no/such/folder/summary.md: "), "{errors}");
+    assert_eq!(errors.lines().count(), 1, "{errors}");
 }
 
 #[test]
-fn a_replay_tells_github_what_to_replay() {
-    let capsule = made(Settings::default()).file("github-replay", |_| ());
-    let said = stdout(&step(&["replay", text(&capsule)], None));
-    let command = said.lines().last().unwrap();
+fn replay_annotation_contains_the_replay_command() {
+    let capsule = figure_8_capsule(Settings::default()).write("github-replay", |_| ());
+    let printed = stdout(&run_in_actions(&["replay", path_str(&capsule)], None));
+    let command = printed.lines().last().unwrap();
     assert!(
         command.starts_with("::error file=") && command.contains("::replay: whitewater replay "),
-        "{said}"
+        "{printed}"
     );
 }

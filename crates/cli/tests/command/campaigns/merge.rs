@@ -1,15 +1,15 @@
-//! `merge`: shards come to the same as the whole, and what does not fit together is refused.
+//! `merge`: merged shards equal an unsharded campaign, and incompatible shards are rejected.
 
-use crate::campaigns::fuzz::{names, small_campaign};
+use crate::campaigns::fuzz::{file_names, small_campaign};
 use crate::campaigns::identity::as_older_release;
-use crate::common::{folder, stderr, stdout, text, whitewater};
+use crate::common::{path_str, stderr, stdout, temp_dir, whitewater};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 #[test]
-fn the_same_bytes_come_from_any_number_of_threads_and_from_shards() {
-    let folder = folder("fuzz-bytes");
+fn reports_are_identical_across_thread_counts_and_sharding() {
+    let folder = temp_dir("fuzz-bytes");
     for (reports, threads) in [("one", "1"), ("four", "4")] {
         small_campaign(&folder, reports, &["-j", threads]);
     }
@@ -20,47 +20,48 @@ fn the_same_bytes_come_from_any_number_of_threads_and_from_shards() {
     let merged = folder.join("merged");
     let output = whitewater(&[
         "merge",
-        text(&shards[0]),
-        text(&shards[1].join("latest")),
-        text(&shards[2]),
+        path_str(&shards[0]),
+        path_str(&shards[1].join("latest")),
+        path_str(&shards[2]),
         "--report-dir",
-        text(&merged),
+        path_str(&merged),
         "-q",
     ]);
     assert_eq!((output.status.code(), stderr(&output).as_str()), (Some(1), ""));
     let read = |reports: &str, file: &str| fs::read_to_string(folder.join(reports).join(file)).unwrap();
-    let one = read("one", "latest/summary.json");
-    let document: Value = serde_json::from_str(&one).expect("it is one document");
+    let baseline = read("one", "latest/summary.json");
+    let document: Value = serde_json::from_str(&baseline).expect("it is one document");
     assert!(document["kinds"].as_array().is_some_and(|kinds| !kinds.is_empty()));
     assert!(document.get("env").is_none() && document.get("shards").is_none());
-    for what in ["steps", "commits"] {
+    for metric in ["steps", "commits"] {
         let (scenario, number) = (&document["scenarios"][0], |value: &Value| value.as_u64().unwrap());
-        let spread = &scenario["per_run"][what];
-        let buckets = spread["buckets"].as_array().unwrap();
-        assert!(buckets.len() > 10, "{what}: {} buckets", buckets.len());
-        let counted: u64 = buckets.iter().map(|bucket| number(&bucket[1])).sum();
-        assert_eq!((counted, number(&spread["count"])), (90, 90), "{what}");
-        assert_eq!(spread["sum"], number(&scenario["total"][what]).to_string(), "{what}");
+        let histogram = &scenario["per_run"][metric];
+        let buckets = histogram["buckets"].as_array().unwrap();
+        assert!(buckets.len() > 10, "{metric}: {} buckets", buckets.len());
+        let bucket_total: u64 = buckets.iter().map(|bucket| number(&bucket[1])).sum();
+        assert_eq!((bucket_total, number(&histogram["count"])), (90, 90), "{metric}");
+        assert_eq!(histogram["sum"], number(&scenario["total"][metric]).to_string(), "{metric}");
     }
-    // As they are downloaded: each in a folder of its own below one.
-    let all = folder.join("all");
-    fs::create_dir(&all).unwrap();
-    shards.iter().for_each(|shard| fs::rename(shard, all.join(shard.file_name().unwrap())).unwrap());
-    let output = whitewater(&["merge", text(&all), "-q", "--report-dir", text(&folder.join("deep"))]);
+    // The layout of downloaded CI artifacts: one subfolder per shard.
+    let parent = folder.join("all");
+    fs::create_dir(&parent).unwrap();
+    shards.iter().for_each(|shard| fs::rename(shard, parent.join(shard.file_name().unwrap())).unwrap());
+    let output =
+        whitewater(&["merge", path_str(&parent), "-q", "--report-dir", path_str(&folder.join("deep"))]);
     assert_eq!((output.status.code(), stderr(&output).as_str()), (Some(1), ""));
-    for other in ["four", "merged", "deep"] {
-        assert!(read(other, "latest/summary.json") == one, "{other} differs");
-        let files = names(&folder.join("one/failures"));
-        assert_eq!(names(&folder.join(other).join("failures")), files);
+    for variant in ["four", "merged", "deep"] {
+        assert!(read(variant, "latest/summary.json") == baseline, "{variant} differs");
+        let files = file_names(&folder.join("one/failures"));
+        assert_eq!(file_names(&folder.join(variant).join("failures")), files);
         for file in files.iter().map(|file| format!("failures/{file}")) {
-            assert!(read(other, &file) == read("one", &file), "{file} of {other} differs");
+            assert!(read(variant, &file) == read("one", &file), "{file} of {variant} differs");
         }
     }
 }
 
 #[test]
-fn shards_that_do_not_belong_together_are_refused() {
-    let folder = folder("fuzz-strange");
+fn incompatible_shards_are_rejected() {
+    let folder = temp_dir("fuzz-strange");
     for (reports, shard) in [("a", "1/2"), ("b", "2/2"), ("c", "1/3")] {
         small_campaign(&folder, reports, &["--no-shrink", "--shard", shard]);
     }
@@ -69,80 +70,90 @@ fn shards_that_do_not_belong_together_are_refused() {
     let report = folder.join("report");
     let merge = |shards: &[&str]| {
         let shards: Vec<PathBuf> = shards.iter().map(|shard| folder.join(shard)).collect();
-        let args = shards.iter().map(|shard| text(shard));
+        let args = shards.iter().map(|shard| path_str(shard));
         let args: Vec<&str> =
-            ["merge"].into_iter().chain(args).chain(["-q", "--report-dir", text(&report)]).collect();
+            ["merge"].into_iter().chain(args).chain(["-q", "--report-dir", path_str(&report)]).collect();
         let output = whitewater(&args);
         (output.status.code(), stderr(&output))
     };
-    for (shards, why) in [
+    for (shards, reason) in [
         (&["a", "a"][..], "duplicate shard 1/2"),
         (&["a", "c"], "the shard counts differ"),
         (&["a", "whole"], "the shard counts differ"),
         (&["a", "other"], "the scenario contents differ"),
         (&["a", "nowhere"], "cannot read "),
     ] {
-        let (code, said) = merge(shards);
+        let (code, errors) = merge(shards);
         assert_eq!(code, Some(2), "{shards:?}");
-        assert!(said.contains(why) && said.lines().count() == 1, "{shards:?}: {said}");
+        assert!(errors.contains(reason) && errors.lines().count() == 1, "{shards:?}: {errors}");
     }
-    let (code, said) = merge(&["b"]);
+    let (code, errors) = merge(&["b"]);
     assert!(
         matches!(code, Some(1 | 3))
-            && said.starts_with("error: missing or incomplete: shard 1 (of 2)\nhelp: ")
-            && said.contains("`--shard 1/2`"),
-        "{code:?} {said}"
+            && errors.starts_with("error: missing or incomplete: shard 1 (of 2)\nhelp: ")
+            && errors.contains("`--shard 1/2`"),
+        "{code:?} {errors}"
     );
     fs::write(folder.join("a/latest/summary.json"), r#"{ "format": "whitewater/run", "version": 1 }"#)
         .unwrap();
     assert!(merge(&["a"]).1.contains("found whitewater/run version 1"), "{}", merge(&["a"]).1);
 }
 
-/// The report of a shard that was stopped has fewer runs. They are merged, but the shard is not done.
+/// An interrupted shard reports fewer runs. They are merged, but the shard counts as incomplete.
 #[test]
-fn a_shard_that_was_stopped_is_missing() {
-    let folder = folder("fuzz-stopped");
+fn interrupted_shard_is_reported_as_incomplete() {
+    let folder = temp_dir("fuzz-stopped");
     for (reports, shard) in [("a", "1/2"), ("b", "2/2")] {
         small_campaign(&folder, reports, &["--no-shrink", "--shard", shard]);
     }
-    let merge = |one: &str, other: &str, report: &str| {
-        let [one, other, report] = [one, other, report].map(|name| folder.join(name));
-        let output = whitewater(&["merge", text(&one), text(&other), "-q", "--report-dir", text(&report)]);
+    let merge = |first: &str, second: &str, report: &str| {
+        let [first, second, report] = [first, second, report].map(|name| folder.join(name));
+        let output = whitewater(&[
+            "merge",
+            path_str(&first),
+            path_str(&second),
+            "-q",
+            "--report-dir",
+            path_str(&report),
+        ]);
         (output.status.code(), stderr(&output))
     };
     let file = folder.join("b/latest/summary.json");
     for file in [&folder.join("a/latest/summary.json"), &file] {
         fs::write(file, as_older_release(&fs::read_to_string(file).unwrap())).unwrap();
     }
-    let whole = fs::read_to_string(&file).unwrap();
-    let mut stopped: Value = serde_json::from_str(&whole).unwrap();
+    let complete = fs::read_to_string(&file).unwrap();
+    let mut stopped: Value = serde_json::from_str(&complete).unwrap();
     let runs = &mut stopped["scenarios"][0]["total"]["runs"];
     assert_eq!(*runs, 45);
     *runs = 30.into();
     fs::write(&file, stopped.to_string()).unwrap();
-    let (code, said) = merge("a", "b", "part");
-    assert!(code != Some(0) && said.contains("missing or incomplete: shard 2 (of 2)\n"), "{code:?} {said}");
-    fs::write(&file, whole).unwrap();
-    let (code, said) = merge("a", "b", "all");
+    let (code, errors) = merge("a", "b", "part");
     assert!(
-        code == Some(1) && said.starts_with("warning: cannot verify") && !said.contains("missing"),
-        "{said}"
+        code != Some(0) && errors.contains("missing or incomplete: shard 2 (of 2)\n"),
+        "{code:?} {errors}"
     );
-    let (code, said) = merge("part", "b", "twice");
-    assert!(code == Some(2) && said.contains("the reports overlap"), "{code:?} {said}");
+    fs::write(&file, complete).unwrap();
+    let (code, errors) = merge("a", "b", "all");
+    assert!(
+        code == Some(1) && errors.starts_with("warning: cannot verify") && !errors.contains("missing"),
+        "{errors}"
+    );
+    let (code, errors) = merge("part", "b", "twice");
+    assert!(code == Some(2) && errors.contains("the reports overlap"), "{code:?} {errors}");
 }
 
 #[test]
 #[cfg(unix)]
-fn nothing_in_a_report_steers_the_terminal_of_who_merges_it() {
-    let folder = folder("fuzz-hostile");
+fn merge_escapes_control_characters_in_shard_reports() {
+    let folder = temp_dir("fuzz-hostile");
     small_campaign(&folder, "a", &[]);
     let file = folder.join("a/latest/summary.json");
-    let text_of = |file: &Path| fs::read_to_string(file).unwrap();
-    let honest = as_older_release(&text_of(&file));
-    let merged = || {
+    let read = |file: &Path| fs::read_to_string(file).unwrap();
+    let original = as_older_release(&read(&file));
+    let merge = || {
         let report = folder.join("report");
-        let output = whitewater(&["merge", text(&folder.join("a")), "--report-dir", text(&report)]);
+        let output = whitewater(&["merge", path_str(&folder.join("a")), "--report-dir", path_str(&report)]);
         (output.status.code(), stdout(&output) + &stderr(&output))
     };
     for (from, to) in [
@@ -151,20 +162,20 @@ fn nothing_in_a_report_steers_the_terminal_of_who_merges_it() {
         ("\"whitewater/campaign\"", "\"\\u001b[31mcampaign\""),
         ("\"total\": {", "\"total\": \"\\u001b[31m\", \"x\": {"),
     ] {
-        let hostile = honest.replacen(from, to, 1);
-        assert_ne!(hostile, honest, "{from}");
-        fs::write(&file, hostile).unwrap();
-        let (code, said) = merged();
-        assert!(code.is_some() && !said.is_empty(), "{from}");
-        assert!(!said.contains(['\u{1b}', '\u{7}']), "{from}: {said:?}");
+        let tampered = original.replacen(from, to, 1);
+        assert_ne!(tampered, original, "{from}");
+        fs::write(&file, tampered).unwrap();
+        let (code, printed) = merge();
+        assert!(code.is_some() && !printed.is_empty(), "{from}");
+        assert!(!printed.contains(['\u{1b}', '\u{7}']), "{from}: {printed:?}");
     }
-    fs::write(&file, honest.replacen("\"version\": 1", "\"version\": 99", 1)).unwrap();
+    fs::write(&file, original.replacen("\"version\": 1", "\"version\": 99", 1)).unwrap();
     let page = folder.join("page.html");
-    let output = whitewater(&["report", text(&folder.join("a")), "-o", text(&page)]);
+    let output = whitewater(&["report", path_str(&folder.join("a")), "-o", path_str(&page)]);
     assert!(output.status.code() == Some(2) && !page.exists(), "{}", stderr(&output));
     assert!(stderr(&output).contains("found whitewater/campaign version 99"), "{}", stderr(&output));
     fs::remove_file(&file).unwrap();
     std::os::unix::fs::symlink("/dev/zero", &file).unwrap();
-    let (code, said) = merged();
-    assert!(code == Some(2) && said.contains("not a regular file"), "{said}");
+    let (code, printed) = merge();
+    assert!(code == Some(2) && printed.contains("not a regular file"), "{printed}");
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use super::{empty_folder, pages};
+use super::{empty_folder, markdown_files};
 use crate::ROOT;
 
 /// The lines outside fenced code blocks.
-fn prose(text: &str) -> impl Iterator<Item = &str> {
+fn prose_lines(text: &str) -> impl Iterator<Item = &str> {
     let mut fenced = false;
     text.lines().filter(move |line| {
         let is_fence = line.trim_start().starts_with("```");
@@ -19,19 +19,19 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
 
 /// The targets of inline links, images and link definitions.
 fn links(text: &str) -> Vec<String> {
-    let text = prose(text).collect::<Vec<_>>().join("\n");
+    let text = prose_lines(text).collect::<Vec<_>>().join("\n");
     let text: String = text.split('`').step_by(2).collect();
     let inline = text.split("](").skip(1).filter_map(|rest| rest.split([')', ' ']).next());
-    let defined =
+    let definitions =
         text.lines().filter_map(|line| line.strip_prefix('[')?.split_once("]: ")?.1.split(' ').next());
-    inline.chain(defined).map(str::to_owned).collect()
+    inline.chain(definitions).map(str::to_owned).collect()
 }
 
 /// The anchors that GitHub generates for the headings. A repeated heading gets a number.
 fn anchors(text: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
     for heading in
-        prose(text).filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '))
+        prose_lines(text).filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '))
     {
         let mut base = heading.trim().to_lowercase().replace(' ', "-");
         base.retain(|c| c.is_alphanumeric() || c == '-' || c == '_');
@@ -60,7 +60,7 @@ fn broken_links(file: &Path) -> Vec<String> {
 
 #[test]
 fn every_link_and_anchor_resolves() {
-    let mut pages = pages();
+    let mut pages = markdown_files();
     // These are fragments of generated pages. Their links are relative to those pages, and are checked there.
     pages.retain(|name| !name.contains("/src/") && !name.contains("/benches/"));
     assert!(pages.len() > 25, "{pages:?}");

@@ -3,7 +3,7 @@
 //! Commands in `console` blocks run in order, in one empty folder per page. Commands in `sh` blocks are slow
 //! or need other tools, so only their subcommands and option names are checked.
 
-use super::{blocks, empty_folder, manual, page, whitewater};
+use super::{code_blocks, empty_folder, manual_pages, read_page, whitewater};
 
 struct Sample<'a> {
     arguments: &'a str,
@@ -15,11 +15,11 @@ struct Sample<'a> {
 
 /// The `$ whitewater` commands in `console` blocks.
 fn samples(text: &str) -> Vec<Sample<'_>> {
-    let commands = blocks(text, "console").into_iter().flat_map(|block| block.split("\n$ "));
+    let commands = code_blocks(text, "console").into_iter().flat_map(|block| block.split("\n$ "));
     let samples = commands.filter_map(|command| {
         let mut lines = command.trim_start_matches("$ ").strip_prefix("whitewater ")?.trim_end().lines();
-        let typed = lines.next()?;
-        let (arguments, exit) = typed.split_once("# exit ").unwrap_or((typed, "0"));
+        let command_line = lines.next()?;
+        let (arguments, exit) = command_line.split_once("# exit ").unwrap_or((command_line, "0"));
         Some(Sample {
             arguments: arguments.trim(),
             exit: exit.trim().parse().unwrap(),
@@ -30,13 +30,13 @@ fn samples(text: &str) -> Vec<Sample<'_>> {
 }
 
 /// Compares output line by line. A line of `...` matches any number of lines.
-fn matches(shown: &[&str], printed: &[&str]) -> bool {
-    match shown {
+fn output_matches(expected: &[&str], printed: &[&str]) -> bool {
+    match expected {
         [] => printed.is_empty(),
         [first, rest @ ..] if first.trim() == "..." => {
-            (0..=printed.len()).any(|skipped| matches(rest, &printed[skipped..]))
+            (0..=printed.len()).any(|skipped| output_matches(rest, &printed[skipped..]))
         }
-        [first, rest @ ..] => printed.first() == Some(first) && matches(rest, &printed[1..]),
+        [first, rest @ ..] => printed.first() == Some(first) && output_matches(rest, &printed[1..]),
     }
 }
 
@@ -47,10 +47,10 @@ fn mismatches(name: &str, text: &str) -> Vec<String> {
     for Sample { arguments, exit, output } in samples(text) {
         let actual = whitewater(&folder, arguments);
         let [stdout, stderr] = [&actual.stdout, &actual.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-        // A campaign announces itself on standard error, and a page may show that line too.
+        // A campaign prints a banner on stderr, and a page may show that line too.
         let announcement = stderr.lines().next().filter(|line| output.first() == Some(line));
         let printed: Vec<&str> = announcement.into_iter().chain(stdout.lines()).collect();
-        if actual.status.code() != Some(exit) || !(output.is_empty() || matches(&output, &printed)) {
+        if actual.status.code() != Some(exit) || !(output.is_empty() || output_matches(&output, &printed)) {
             mismatches.push(format!(
                 "{name}: whitewater {arguments}\n--- expected (exit status: {exit})\n{}\n\
                  --- actual ({})\n{stdout}--- stderr\n{stderr}",
@@ -72,17 +72,17 @@ fn unknown_usage(name: &str, text: &str) -> Vec<String> {
         let mut options = words.iter().filter(|word| word.starts_with("--"));
         output.status.success() && options.all(|option| help.split_whitespace().any(|word| word == option))
     };
-    let script = blocks(text, "sh").concat().replace("\\\n", " ");
+    let script = code_blocks(text, "sh").concat().replace("\\\n", " ");
     let commands = script.lines().filter_map(|line| line.strip_prefix("whitewater "));
     let unknown = commands.filter(|arguments| !is_known(arguments));
     unknown.map(|arguments| format!("{name}: unknown command or option: whitewater {arguments}")).collect()
 }
 
 #[test]
-fn every_sample_prints_what_its_page_shows() {
+fn every_sample_command_prints_its_documented_output() {
     let (mut count, mut problems) = (0, Vec::new());
-    for name in manual().chain(["README.md".to_owned()]) {
-        let text = page(&name);
+    for name in manual_pages().chain(["README.md".to_owned()]) {
+        let text = read_page(&name);
         count += samples(&text).len();
         problems.extend(mismatches(&name, &text));
         problems.extend(unknown_usage(&name, &text));
@@ -95,21 +95,24 @@ fn every_sample_prints_what_its_page_shows() {
 fn all_mismatches_are_reported_with_the_actual_output() {
     let text = "$ whitewater prose\n```console\n$ whitewater --version\nstale\n$ cargo test\nignored\n\
                 $ whitewater run 'no such'  # exit 2\n$ whitewater -V  # exit 3\n```\n";
-    let found = mismatches("stale", text);
-    assert_eq!(found.len(), 2, "{found:?}");
-    assert!(found.iter().all(|text| text.contains(env!("CARGO_PKG_VERSION"))), "{found:?}");
+    let problems = mismatches("stale", text);
+    assert_eq!(problems.len(), 2, "{problems:?}");
+    assert!(problems.iter().all(|text| text.contains(env!("CARGO_PKG_VERSION"))), "{problems:?}");
 }
 
 #[test]
 fn unknown_commands_and_options_are_detected() {
     let text = "```sh\nwhitewater fuzz a --for 8h\nwhitewater fuzz a \\\n--during 8h\nwhitewater fizz\n```\n";
-    let found = unknown_usage("usage", text);
-    assert!(found.len() == 2 && found[0].contains("--during") && found[1].contains("fizz"), "{found:?}");
+    let problems = unknown_usage("usage", text);
+    assert!(
+        problems.len() == 2 && problems[0].contains("--during") && problems[1].contains("fizz"),
+        "{problems:?}"
+    );
 }
 
 #[test]
 fn an_ellipsis_matches_any_number_of_lines() {
-    let shown = ["one", "  ..."];
-    assert!(matches(&shown, &["one"]) && matches(&shown, &["one", "two", "three"]));
-    assert!(!matches(&shown, &["two", "one"]) && !matches(&["one"], &["one", "two"]));
+    let expected = ["one", "  ..."];
+    assert!(output_matches(&expected, &["one"]) && output_matches(&expected, &["one", "two", "three"]));
+    assert!(!output_matches(&expected, &["two", "one"]) && !output_matches(&["one"], &["one", "two"]));
 }

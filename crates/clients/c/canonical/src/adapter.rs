@@ -1,74 +1,80 @@
-//! Connects the library to Whitewater: an event becomes a call of the library, and what it asks for becomes effects.
+//! Adapter for canonical/raft: turns simulator events into library calls, and the library's
+//! requests into effects.
 //!
-//! The library demands that all servers begin with the same entry 1, which holds the configuration, in term 1. Here each
-//! server is given this entry when it starts, and the simulated disk never holds it. So the library's indexes and terms are
-//! larger by one than those of the simulator.
+//! The library requires every node to start with the same entry 1, in term 1, which contains the
+//! configuration. The adapter supplies this entry at startup and never writes it to the simulated
+//! disk, so the library's indexes and terms are one higher than the simulator's.
 //!
-//! The library has no timers. It wants to be told regularly that time has passed, and draws its election timeouts itself.
+//! The library has no timers. It needs regular ticks and draws its own election timeouts.
 //!
-//! Its own disk keeps the term, the vote and the snapshots in other files than the entries. The simulated disk is one list of
-//! records, so each of them makes the entries before it durable, too. A crash loses less here than it could.
+//! The library's own storage keeps the term, vote and snapshots in separate files from the entries.
+//! The simulated disk is a single list of records, so persisting any of them also makes earlier
+//! entries durable. A crash therefore loses less data here than it could in production.
 
 use crate::message::Message;
 use crate::server::{self, Header, Moment, Request, Server, Setup};
 use whitewater::prelude::*;
-use whitewater::sim::chance;
+use whitewater::sim::draws;
 
-/// Ticks between two heartbeats. With one tick for each heartbeat, every second heartbeat comes late: the library counts
-/// whole milliseconds, and a heartbeat that is due in the next one waits for the next tick.
+/// Ticks per heartbeat interval. With only one, every second heartbeat would be late: the library
+/// counts whole milliseconds, so a heartbeat due in the next millisecond waits for the next tick.
 const TICKS_PER_HEARTBEAT: Nanos = 5;
 
-/// What the library's clock shows when the simulator's shows 0. The library subtracts times that were never set, and relies
-/// on a result that is longer than any timeout.
+/// The library's clock at simulated time 0. The library subtracts timestamps that were never set,
+/// and relies on the difference exceeding every timeout.
 const CLOCK_START_MS: u64 = 1 << 32;
 
-// States of a server in the library's header.
+// Node states, as defined in the library's C header.
 const UNAVAILABLE: u64 = 0;
 const CANDIDATE: u64 = 2;
 const LEADER: u64 = 3;
 
-// Types of entries in the library's header.
+// Entry types, as defined in the library's C header.
 const COMMAND: u64 = 1;
 const BARRIER: u64 = 2;
 pub(crate) const CONFIGURATION: u64 = 3;
 
-/// The library with the options of a scenario.
+/// The canonical/raft system, configured with a scenario's options.
 #[derive(Debug)]
 pub(crate) struct Canonical {
     pre_vote: bool,
-    /// How many applied entries a snapshot replaces; 0 for no snapshots.
+    /// Number of applied entries between snapshots; 0 disables snapshots.
     snapshot_every: u64,
 }
 
-/// One server, and what the simulator has to know beside it.
+/// A canonical/raft node and the adapter's state for it.
 #[derive(Debug)]
 pub(crate) struct Node {
     server: Server,
     hard_state: HardState,
     /// The last snapshot that was written.
     snapshot: Snapshot,
-    tick: Nanos,
-    chance: Chance,
+    tick_interval: Nanos,
+    timeouts: TimeoutSource,
     last_applied: Index,
-    /// The lowest index at which the log has changed since the simulator last looked.
+    /// The lowest log index that changed since the simulator last observed this node.
     changed_from: Option<Index>,
 }
 
-/// Where a server's election timeouts come from.
+/// The seed and range from which a node's election timeouts are drawn.
 #[derive(Clone, Copy, Debug)]
-struct Chance {
-    luck: u64,
-    shortest_ms: u64,
-    longest_ms: u64,
+struct TimeoutSource {
+    seed: u64,
+    min_ms: u64,
+    max_ms: u64,
 }
 
 impl System for Canonical {
     type Replica = Node;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
-        let known = ["pre_vote", "snapshot_every"];
-        let unknown =
-            config.options.keys().filter(|name| !known.contains(&name.as_str())).chain(&config.bug).next();
+        let valid_options = ["pre_vote", "snapshot_every"];
+        let unknown = config
+            .options
+            .keys()
+            .filter(|name| !valid_options.contains(&name.as_str()))
+            .chain(&config.bug)
+            .next();
         let option = |name: &str| config.options.get(name).copied().unwrap_or(0);
         match unknown {
             Some(name) => Err(Unsupported(format!("canonical has no option or bug `{name}`"))),
@@ -78,29 +84,41 @@ impl System for Canonical {
 
     fn start(&self, state: StartState<'_>, effects: &mut Effects<'_, Node>) -> Node {
         let StartState {
-            heartbeat, election_timeout: (shortest, longest), luck, hard_state, snapshot, ..
+            heartbeat,
+            election_timeout: (min_timeout, max_timeout),
+            luck: seed,
+            hard_state,
+            snapshot,
+            ..
         } = state;
-        let chance = Chance { luck, shortest_ms: millis(shortest), longest_ms: millis(longest) };
+        let timeouts = TimeoutSource { seed, min_ms: millis(min_timeout), max_ms: millis(max_timeout) };
         let setup = Setup {
-            id: id_of(state.node),
+            id: to_server_id(state.node),
             voters: state.voters.into(),
             term: hard_state.term + 1,
-            vote: hard_state.vote.map_or(0, id_of),
+            vote: hard_state.vote.map_or(0, to_server_id),
             heartbeat_ms: millis(heartbeat),
-            election_timeout_ms: chance.shortest_ms,
+            election_timeout_ms: timeouts.min_ms,
             pre_vote: self.pre_vote.into(),
             snapshot_every: self.snapshot_every,
             snapshot_index: if snapshot.last_index > 0 { snapshot.last_index + 1 } else { 0 },
             snapshot_term: snapshot.last_term + 1,
         };
-        let log: Vec<server::Entry> = state.log.iter().map(their_entry).collect();
-        let server = Server::start(&setup, &log, chance.now(effects.clock()));
-        let tick = (heartbeat / TICKS_PER_HEARTBEAT).max(1);
-        // The servers do not tick at the same time.
-        effects.set_interval_timer(1 + luck % tick);
-        let mut node =
-            Node { server, hard_state, snapshot, tick, chance, last_applied: 0, changed_from: None };
-        node.carry_out(effects);
+        let log: Vec<server::Entry> = state.log.iter().map(to_lib_entry).collect();
+        let server = Server::start(&setup, &log, timeouts.moment_at(effects.clock()));
+        let tick_interval = (heartbeat / TICKS_PER_HEARTBEAT).max(1);
+        // Stagger the first tick so that nodes do not tick in lockstep.
+        effects.set_interval_timer(1 + seed % tick_interval);
+        let mut node = Node {
+            server,
+            hard_state,
+            snapshot,
+            tick_interval,
+            timeouts,
+            last_applied: 0,
+            changed_from: None,
+        };
+        node.process_requests(effects);
         node
     }
 }
@@ -109,26 +127,26 @@ impl Replica for Node {
     type Message = Message;
 
     fn handle(&mut self, event: Event<'_, Message>, effects: &mut Effects<'_, Self>) {
-        let now = self.chance.now(effects.clock());
+        let now = self.timeouts.moment_at(effects.clock());
         match event {
             Event::Timer(Timer::Interval) => {
-                effects.set_interval_timer(self.tick);
+                effects.set_interval_timer(self.tick_interval);
                 self.server.tick(now);
             }
-            // Only a scenario makes it fire: the adapter never sets this timer.
-            Event::Timer(Timer::Election) => self.server.time_out(now),
+            // The adapter never sets this timer. It fires only when a scenario forces an election.
+            Event::Timer(Timer::Election) => self.server.fire_election_timeout(now),
             Event::Message { from, message } => {
-                self.server.receive(id_of(from), &message.header, &message.entries, now);
+                self.server.receive(to_server_id(from), &message.header, &message.entries, now);
             }
             Event::Request { command, .. } => {
-                if !self.server.ask(command.word(), now) {
-                    effects.refuse(command, NotLeader { hint: self.server.leader().map(node_of) });
+                if !self.server.propose(command.word(), now) {
+                    effects.refuse(command, NotLeader { hint: self.server.leader().map(to_node_id) });
                 }
             }
-            Event::Durable(_) => self.server.stored(now),
+            Event::Durable(_) => self.server.on_append_durable(now),
             Event::DiskFailed => return effects.halt(),
         }
-        self.carry_out(effects);
+        self.process_requests(effects);
     }
 
     fn describe(message: &Message) -> MessageInfo {
@@ -141,65 +159,66 @@ impl Replica for Node {
 }
 
 impl Node {
-    fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
+    fn process_requests(&mut self, effects: &mut Effects<'_, Self>) {
         for request in self.server.requests() {
             match request {
                 Request::SetTerm(term) => {
-                    self.hard_state = HardState { term: term_of(term), vote: None };
+                    self.hard_state = HardState { term: to_sim_term(term), vote: None };
                     effects.write(Some(self.hard_state), None);
                     effects.sync();
                 }
                 Request::SetVote(id) => {
-                    self.hard_state.vote = Some(node_of(id));
+                    self.hard_state.vote = Some(to_node_id(id));
                     effects.write(Some(self.hard_state), None);
                     effects.sync();
                 }
                 Request::Send(id, header, entries) => {
                     let header = Header { state: self.snapshot.state.0, ..*header };
-                    effects.send(node_of(id), &Message { header, entries: entries.to_vec() });
+                    effects.send(to_node_id(id), &Message { header, entries: entries.to_vec() });
                 }
                 Request::Append(from, entries) => {
-                    let entries: Vec<Entry> = entries.iter().map(our_entry).collect();
-                    effects.write(None, Some((index_of(from), &entries)));
+                    let entries: Vec<Entry> = entries.iter().map(to_sim_entry).collect();
+                    effects.write(None, Some((to_sim_index(from), &entries)));
                     effects.sync_async(0);
-                    self.changed_from = earliest(self.changed_from, index_of(from));
+                    self.changed_from = lowest_index(self.changed_from, to_sim_index(from));
                 }
                 Request::Truncate(from) => {
-                    effects.write(None, Some((index_of(from), &[])));
-                    self.changed_from = earliest(self.changed_from, index_of(from));
+                    effects.write(None, Some((to_sim_index(from), &[])));
+                    self.changed_from = lowest_index(self.changed_from, to_sim_index(from));
                 }
                 Request::Apply(index, command) => {
-                    apply_no_ops(&mut self.last_applied, index_of(index) - 1, effects);
-                    effects.apply(index_of(index), Command::from_word(command));
-                    self.last_applied = index_of(index);
+                    apply_no_ops(&mut self.last_applied, to_sim_index(index) - 1, effects);
+                    effects.apply(to_sim_index(index), Command::from_word(command));
+                    self.last_applied = to_sim_index(index);
                 }
                 Request::Snapshot(index, term) => {
-                    let (last_index, last_term) = (index_of(index), term_of(term));
+                    let (last_index, last_term) = (to_sim_index(index), to_sim_term(term));
                     apply_no_ops(&mut self.last_applied, last_index, effects);
                     self.snapshot = Snapshot { last_index, last_term, state: effects.capture() };
                     effects.write_snapshot(None, self.snapshot, None);
                     effects.sync();
                 }
                 Request::Install(index, term, state) => {
-                    let (last_index, last_term) = (index_of(index), term_of(term));
+                    let (last_index, last_term) = (to_sim_index(index), to_sim_term(term));
                     self.snapshot = Snapshot { last_index, last_term, state: StateName(state) };
                     effects.write_snapshot(None, self.snapshot, Some((last_index + 1, &[])));
                     effects.sync();
-                    self.changed_from = earliest(self.changed_from, last_index + 1);
+                    self.changed_from = lowest_index(self.changed_from, last_index + 1);
                 }
                 Request::Restore => {
                     effects.restore(self.snapshot);
                     self.last_applied = self.snapshot.last_index;
                 }
-                Request::Answer(index, command) => {
-                    effects.reply(Command::from_word(command).expect("a client's command"), index_of(index));
+                Request::Reply(index, command) => {
+                    effects
+                        .reply(Command::from_word(command).expect("a client's command"), to_sim_index(index));
                 }
             }
         }
         let view = self.server.view();
-        // The library does this when it meets an error, such as a leader that contradicts a committed entry.
+        // The library shuts down on an error, such as a leader contradicting a committed entry.
         assert!(view.state != UNAVAILABLE, "the library shut this node down");
-        apply_no_ops(&mut self.last_applied, index_of(view.last_applied), effects);
+        apply_no_ops(&mut self.last_applied, to_sim_index(view.last_applied), effects);
     }
 }
 
@@ -212,21 +231,21 @@ impl Observe for Node {
                 CANDIDATE => Role::Candidate,
                 _ => Role::Follower,
             },
-            term: term_of(view.term),
-            commit_index: index_of(view.commit_index),
-            last_applied: index_of(view.last_applied),
-            last_index: index_of(view.last_index),
+            term: to_sim_term(view.term),
+            commit_index: to_sim_index(view.commit_index),
+            last_applied: to_sim_index(view.last_applied),
+            last_index: to_sim_index(view.last_index),
             changed_from: self.changed_from,
         }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        our_entry(&self.server.entry(index + 1))
+        to_sim_entry(&self.server.entry(index + 1))
     }
 
     fn snapshot(&self) -> (Index, Term) {
         let view = self.server.view();
-        (index_of(view.snapshot_index), term_of(view.snapshot_term))
+        (to_sim_index(view.snapshot_index), to_sim_term(view.snapshot_term))
     }
 
     fn seen(&mut self) {
@@ -234,25 +253,27 @@ impl Observe for Node {
     }
 
     fn progress(&self, peer: NodeId) -> Option<Progress> {
-        let progress = self.server.progress(id_of(peer))?;
-        // Where nothing is known to match, the library begins with the configuration, and the simulator with the entry after it.
+        let progress = self.server.progress(to_server_id(peer))?;
+        // With no known match, the library's next index points at the configuration entry. The
+        // simulator's log starts at the entry after it.
         Some(Progress {
-            match_index: index_of(progress.match_index),
-            next_index: index_of(progress.next_index).max(1),
+            match_index: to_sim_index(progress.match_index),
+            next_index: to_sim_index(progress.next_index).max(1),
         })
     }
 }
 
-impl Chance {
-    /// The moment at which the simulator's clock shows `clock`.
-    fn now(self, clock: Nanos) -> Moment {
-        let Self { luck, shortest_ms, longest_ms } = self;
-        let election_timeout_ms = shortest_ms + chance::mix(luck, clock) % (longest_ms - shortest_ms + 1);
+impl TimeoutSource {
+    /// Returns the library's clock and a random election timeout for simulated time `clock`.
+    fn moment_at(self, clock: Nanos) -> Moment {
+        let Self { seed, min_ms, max_ms } = self;
+        let election_timeout_ms = min_ms + draws::mix(seed, clock) % (max_ms - min_ms + 1);
         Moment { clock_ms: CLOCK_START_MS + millis(clock), election_timeout_ms }
     }
 }
 
-/// Applies entries up to `index` that the library does not give to its state machine, because they have no command.
+/// Applies no-ops up to `index`. The library does not pass entries without a command to its state
+/// machine.
 fn apply_no_ops(last_applied: &mut Index, index: Index, effects: &mut Effects<'_, Node>) {
     while *last_applied < index {
         *last_applied += 1;
@@ -260,37 +281,37 @@ fn apply_no_ops(last_applied: &mut Index, index: Index, effects: &mut Effects<'_
     }
 }
 
-fn earliest(known: Option<Index>, index: Index) -> Option<Index> {
-    known.into_iter().chain([index]).min()
+fn lowest_index(current: Option<Index>, index: Index) -> Option<Index> {
+    current.into_iter().chain([index]).min()
 }
 
 fn millis(time: Nanos) -> u64 {
     time / 1_000_000
 }
 
-fn id_of(node: NodeId) -> u64 {
+fn to_server_id(node: NodeId) -> u64 {
     u64::from(node.0) + 1
 }
 
-fn node_of(id: u64) -> NodeId {
+fn to_node_id(id: u64) -> NodeId {
     NodeId(u8::try_from(id - 1).expect("a server of this cluster"))
 }
 
-/// The simulator's term for a term of the library. A reply may say 0, which is no term.
-pub(crate) fn term_of(term: u64) -> Term {
+/// Converts a library term to a simulator term. A reply may carry 0, meaning no term.
+pub(crate) fn to_sim_term(term: u64) -> Term {
     term.saturating_sub(1)
 }
 
-/// The simulator's index for an index of the library. 0 and 1 are both before the first entry.
-pub(crate) fn index_of(index: u64) -> Index {
+/// Converts a library index to a simulator index. Both 0 and 1 precede the first entry.
+pub(crate) fn to_sim_index(index: u64) -> Index {
     index.saturating_sub(1)
 }
 
-fn our_entry(entry: &server::Entry) -> Entry {
-    Entry { term: term_of(entry.term), command: Command::from_word(entry.command) }
+fn to_sim_entry(entry: &server::Entry) -> Entry {
+    Entry { term: to_sim_term(entry.term), command: Command::from_word(entry.command) }
 }
 
-fn their_entry(entry: &Entry) -> server::Entry {
+fn to_lib_entry(entry: &Entry) -> server::Entry {
     let kind = if entry.command.is_some() { COMMAND } else { BARRIER };
     server::Entry { term: entry.term + 1, kind, command: entry.command.map_or(0, Command::word) }
 }

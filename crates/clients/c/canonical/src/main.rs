@@ -1,13 +1,14 @@
-//! The command `whitewater` with the system `canonical`: canonical/raft, the C library under dqlite, LXD and MicroK8s.
+//! The `whitewater` command with the `canonical` system added: canonical/raft, the C library used
+//! by dqlite, LXD and MicroK8s.
 //!
-//! | file | what it has |
+//! | file | contents |
 //! |---|---|
-//! | `server.c`, `server.h` | the library's interfaces to disk, network, clock and state machine, as a list of requests |
-//! | `words.c`, `words.h` | entries, configurations and messages in the library's words |
-//! | `heap.c`, `heap.h` | the library's memory, which a crash frees |
-//! | `server.rs` | the same behind a safe interface |
-//! | `message.rs` | what servers send to each other, and what the checks see of it |
-//! | `adapter.rs` | events and effects of the simulator |
+//! | `server.c`, `server.h` | the library's disk, network, clock and state machine interfaces, recorded as requests |
+//! | `words.c`, `words.h` | conversion of entries, configurations and messages to the library's types |
+//! | `heap.c`, `heap.h` | the library's heap, which is freed on a crash |
+//! | `server.rs` | a safe wrapper around the C code |
+//! | `message.rs` | messages between nodes, and their summaries for the checkers |
+//! | `adapter.rs` | translation to the simulator's events and effects |
 
 mod adapter;
 mod message;
@@ -16,7 +17,7 @@ mod server;
 use std::process::ExitCode;
 use whitewater::prelude::*;
 
-const CANONICAL: Listed = Listed {
+const CANONICAL: SystemEntry = SystemEntry {
     name: "canonical",
     about: "The canonical/raft C library, from dqlite, LXD and MicroK8s.",
     version: "0.15.0",

@@ -1,12 +1,12 @@
-//! One server of the library behind a safe interface. All unsafe code of this package is in this file.
+//! A safe wrapper around one canonical/raft node. All unsafe code in this package is in this file.
 //!
-//! Terms, indexes and server IDs are the library's here. `server.h` says what the functions and the fields mean, and has
-//! the same declarations in C.
+//! Terms, indexes and IDs use the library's numbering. `server.h` has the matching C declarations
+//! and documents the functions and fields.
 
 use std::ptr::{self, NonNull};
 use std::slice;
 
-/// What the library may ask of its environment while it handles an event.
+/// The clock and election timeout that the library may read while it handles an event.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Moment {
@@ -14,7 +14,7 @@ pub(crate) struct Moment {
     pub(crate) election_timeout_ms: u64,
 }
 
-/// An entry of a log.
+/// A log entry.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Entry {
@@ -39,7 +39,7 @@ pub(crate) struct Header {
     pub(crate) state: u64,
 }
 
-/// What the library needs to start a server.
+/// The options and persisted state from which a node starts.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Setup {
@@ -55,7 +55,7 @@ pub(crate) struct Setup {
     pub(crate) snapshot_term: u64,
 }
 
-/// The state of a server.
+/// A copy of a node's Raft state.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct View {
@@ -68,7 +68,7 @@ pub(crate) struct View {
     pub(crate) snapshot_term: u64,
 }
 
-/// What a leader knows about another server.
+/// A leader's replication progress for one follower.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Progress {
@@ -96,7 +96,7 @@ struct RawRequests {
     n_entries: usize,
 }
 
-/// `struct server`, whose fields only C knows.
+/// The opaque C type `struct server`.
 #[repr(C)]
 struct RawServer {
     _fields: [u8; 0],
@@ -124,115 +124,116 @@ unsafe extern "C" {
     fn server_progress(server: *const RawServer, peer: u64) -> Progress;
 }
 
-/// Something that the library asks for.
+/// An I/O or state machine operation that the library requests.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Request<'a> {
-    /// Makes a new term durable, without a vote.
+    /// Persists a new term and clears the vote.
     SetTerm(u64),
-    /// Makes the vote for this server durable.
+    /// Persists a vote for the given node.
     SetVote(u64),
-    /// Sends a message to a server.
+    /// Sends a message to the given node.
     Send(u64, &'a Header, &'a [Entry]),
-    /// Writes entries from an index on. [`Server::stored`] reports that they are durable.
+    /// Appends entries starting at the given index. [`Server::on_append_durable`] reports when they are durable.
     Append(u64, &'a [Entry]),
-    /// Deletes the log from an index on.
+    /// Deletes the entries at and after the given index.
     Truncate(u64),
-    /// Applies a command at an index.
+    /// `(index, command)`: applies a committed command.
     Apply(u64, u64),
-    /// Captures the state, and writes a snapshot up to an index, of a term. The entries after it stay.
+    /// `(last index, last term)`: snapshots the state machine. Later entries are kept.
     Snapshot(u64, u64),
-    /// Writes the snapshot up to an index, of a term, that has arrived with the state of this name. No entry stays.
+    /// `(last index, last term, state ID)`: persists a received snapshot and discards the whole log.
     Install(u64, u64, u64),
-    /// Puts the state machine into the state of the last snapshot.
+    /// Restores the state machine from the latest snapshot.
     Restore,
-    /// Tells the client that its command is done, at an index.
-    Answer(u64, u64),
+    /// `(index, command)`: tells the client that its command has completed.
+    Reply(u64, u64),
 }
 
-/// A running server. Dropping it is a crash: nothing is closed, written or called back.
+/// A running node. Dropping it simulates a crash: nothing is closed or written, and no callbacks
+/// run.
 ///
-/// Why the calls of C are sound: the pointer comes from `server_start`, and is valid until `drop`. A call that changes the
-/// server takes `&mut self`, so nothing else uses it meanwhile. C copies what it is given, and stops the program if an
-/// index or an ID is out of range.
+/// The C calls are sound because the pointer comes from `server_start` and is valid until `drop`,
+/// and mutating calls take `&mut self`. The C code copies its inputs, and aborts if an index or ID
+/// is out of range.
 #[derive(Debug)]
 pub(crate) struct Server(NonNull<RawServer>);
 
 impl Server {
-    /// Starts a server with what its disk holds. The configuration is not in `log`.
+    /// Starts a node from its persisted state. `log` excludes the configuration entry.
     pub(crate) fn start(setup: &Setup, log: &[Entry], now: Moment) -> Self {
         // SAFETY: Both pointers are valid during the call, and C does not keep them.
         let server = unsafe { server_start(ptr::from_ref(setup), log.as_ptr(), log.len(), now) };
         Self(NonNull::new(server).expect("C stops the program if there is no memory"))
     }
 
-    /// Time has passed.
+    /// Advances the library's clock to `now`.
     pub(crate) fn tick(&mut self, now: Moment) {
         // SAFETY: See `Server`.
         unsafe { server_tick(self.0.as_ptr(), now) }
     }
 
-    /// The election timer runs out, whenever it was set.
-    pub(crate) fn time_out(&mut self, now: Moment) {
+    /// Forces the election timeout to expire, regardless of its deadline.
+    pub(crate) fn fire_election_timeout(&mut self, now: Moment) {
         // SAFETY: See `Server`.
         unsafe { server_time_out(self.0.as_ptr(), now) }
     }
 
-    /// A message has arrived.
+    /// Delivers a message from the node `from`.
     pub(crate) fn receive(&mut self, from: u64, header: &Header, entries: &[Entry], now: Moment) {
         let header = ptr::from_ref(header);
-        // SAFETY: See `Server`. The entries are as many as C is told.
+        // SAFETY: See `Server`. The pointer and the length come from the same slice.
         unsafe { server_receive(self.0.as_ptr(), from, header, entries.as_ptr(), entries.len(), now) }
     }
 
-    /// The oldest append that was not reported yet is durable.
-    pub(crate) fn stored(&mut self, now: Moment) {
+    /// Notifies the library that its oldest pending append is durable.
+    pub(crate) fn on_append_durable(&mut self, now: Moment) {
         // SAFETY: See `Server`.
         unsafe { server_stored(self.0.as_ptr(), now) }
     }
 
-    /// A client asks for a command. Returns false if the library refuses it.
-    pub(crate) fn ask(&mut self, command: u64, now: Moment) -> bool {
+    /// Proposes a client command. Returns false if the library rejects it.
+    pub(crate) fn propose(&mut self, command: u64, now: Moment) -> bool {
         // SAFETY: See `Server`.
         let error = unsafe { server_ask(self.0.as_ptr(), command, now) };
         error == 0
     }
 
-    /// What the library has asked for during the last event, in order.
+    /// The requests that the library made during the last event, in order.
     pub(crate) fn requests(&self) -> impl Iterator<Item = Request<'_>> {
         // SAFETY: See `Server`.
-        let list = unsafe { server_requests(self.0.as_ptr()) };
-        // SAFETY: The list has as many items as it says. They stay as they are until the next event, which takes
-        // `&mut self` and so cannot happen while the iterator lives.
-        let requests = unsafe { items(list.requests, list.n_requests) };
-        // SAFETY: As for the requests.
-        let mut entries = unsafe { items(list.entries, list.n_entries) };
+        let raw = unsafe { server_requests(self.0.as_ptr()) };
+        // SAFETY: The array has `n_requests` items. They do not change until the next event, which
+        // takes `&mut self` and so cannot happen while the iterator lives.
+        let requests = unsafe { slice_from_c(raw.requests, raw.n_requests) };
+        // SAFETY: The same holds for the array of entries.
+        let mut entries = unsafe { slice_from_c(raw.entries, raw.n_entries) };
         requests.iter().map(move |request| {
-            let (own, later) = entries.split_at(request.n_entries as usize);
-            entries = later;
-            request.with(own)
+            let (request_entries, rest) = entries.split_at(request.n_entries as usize);
+            entries = rest;
+            request.decode(request_entries)
         })
     }
 
-    /// The state of the server.
+    /// Returns the node's current Raft state.
     pub(crate) fn view(&self) -> View {
         // SAFETY: See `Server`. The function only reads; its argument is not `const` because the library's are not.
         unsafe { server_view(self.0.as_ptr()) }
     }
 
-    /// The leader that the server knows.
+    /// The ID of the current leader, if this node knows it.
     pub(crate) fn leader(&self) -> Option<u64> {
         // SAFETY: As in `view`.
         let id = unsafe { server_leader(self.0.as_ptr()) };
         (id != 0).then_some(id)
     }
 
-    /// The entry at `index`, which the log must have.
+    /// Returns the entry at `index`, which must be in the log.
     pub(crate) fn entry(&self, index: u64) -> Entry {
         // SAFETY: See `Server`.
         unsafe { server_entry(self.0.as_ptr(), index) }
     }
 
-    /// What this server knows about another one; `None` if it does not lead, or is the other one itself.
+    /// Replication progress of `peer`; `None` if this node is not the leader or is `peer` itself.
     pub(crate) fn progress(&self, peer: u64) -> Option<Progress> {
         // SAFETY: See `Server`.
         let progress = unsafe { server_progress(self.0.as_ptr(), peer) };
@@ -248,7 +249,7 @@ impl Drop for Server {
 }
 
 impl RawRequest {
-    fn with<'a>(&'a self, entries: &'a [Entry]) -> Request<'a> {
+    fn decode<'a>(&'a self, entries: &'a [Entry]) -> Request<'a> {
         match self.kind {
             1 => Request::SetTerm(self.value),
             2 => Request::SetVote(self.value),
@@ -259,21 +260,21 @@ impl RawRequest {
             7 => Request::Snapshot(self.value, self.command),
             8 => Request::Install(self.value, self.command, self.message.state),
             9 => Request::Restore,
-            10 => Request::Answer(self.value, self.command),
+            10 => Request::Reply(self.value, self.command),
             kind => unreachable!("server.h has no request {kind}"),
         }
     }
 }
 
-/// An array of C as a slice. An empty one may be a null pointer.
+/// Views a C array as a slice. The pointer may be null if the array is empty.
 ///
 /// # Safety
 ///
-/// `first` points to `n` items that do not change during `'a`, or `n` is 0.
-unsafe fn items<'a, T>(first: *const T, n: usize) -> &'a [T] {
-    if n == 0 {
+/// `first` points to `len` items that do not change during `'a`, or `len` is 0.
+unsafe fn slice_from_c<'a, T>(first: *const T, len: usize) -> &'a [T] {
+    if len == 0 {
         return &[];
     }
-    // SAFETY: The caller promises what the function asks for.
-    unsafe { slice::from_raw_parts(first, n) }
+    // SAFETY: Guaranteed by the caller, as documented above.
+    unsafe { slice::from_raw_parts(first, len) }
 }

@@ -1,12 +1,12 @@
 //! The results for planted bugs as JSON.
 
-use crate::commands::zoo::{Row, early, outcome};
-use crate::encoding::tagged::{Tagged, document as json, json_line};
+use crate::commands::zoo::{Row, invariant_detection, property_detection};
+use crate::encoding::tagged::{TaggedLine, document as json, json_line};
 use crate::sections::shrunk::SizeJson;
 use serde::Serialize;
-use whitewater_campaign::smallest::Smallest;
-use whitewater_campaign::truth::Stories;
-use whitewater_campaign::zoo::{Bag, Caught, Lens};
+use whitewater_campaign::blame_check::BlameCheckTotals;
+use whitewater_campaign::smallest::SmallestRun;
+use whitewater_campaign::zoo::{CampaignResult, DetectionResults, DetectionSelector};
 
 /// The value of `format` in this JSON.
 const FORMAT: &str = "whitewater/zoo";
@@ -24,83 +24,88 @@ struct RowJson<'a> {
     campaign: &'a str,
     well: bool,
     runs: u64,
-    first: Seen<'a>,
-    early: Seen<'a>,
-    outcome: Seen<'a>,
-    shrunk: Option<SmallestJson>,
-    stories: Option<StoriesJson>,
+    first: DetectionStatsJson<'a>,
+    early: DetectionStatsJson<'a>,
+    outcome: DetectionStatsJson<'a>,
+    shrunk: Option<ShrunkRunJson>,
+    stories: Option<BlameCountsJson>,
     untried: usize,
 }
 
-/// How many explanations of failing runs are true.
+/// How many explanations of failing runs blame the right step.
 #[derive(Serialize)]
-struct StoriesJson {
+struct BlameCountsJson {
     told: u64,
     named: u64,
     false_accusations: u64,
 }
 
-impl From<Stories> for StoriesJson {
-    fn from(Stories { told, named, false_accusations }: Stories) -> Self {
+impl From<BlameCheckTotals> for BlameCountsJson {
+    fn from(BlameCheckTotals { told, named, false_accusations }: BlameCheckTotals) -> Self {
         Self { told, named, false_accusations }
     }
 }
 
-/// One kind of sighting over all campaigns. Numbers are `null` if too few campaigns found anything.
+/// Statistics for one class of detection over all campaigns. A number is `null` if too few campaigns
+/// detected the bug.
 #[derive(Serialize)]
-struct Seen<'a> {
+struct DetectionStatsJson<'a> {
     mostly: Option<&'a str>,
     median: Option<u64>,
     p90: Option<u64>,
     missed: usize,
-    /// For each campaign, the number of seeds. `null` if it found nothing.
+    /// The seeds that each campaign needed to detect the bug. `null` if it did not.
     seeds: Vec<Option<u64>>,
 }
 
-/// The smallest run that shows the bug.
+/// The smallest run that reproduces the bug.
 #[derive(Serialize)]
-struct SmallestJson {
+struct ShrunkRunJson {
     seed: String,
     property: &'static str,
     from: SizeJson,
     to: SizeJson,
 }
 
-impl From<&Smallest> for SmallestJson {
-    fn from(smallest: &Smallest) -> Self {
-        let &Smallest { seed, property, from, to } = smallest;
+impl From<&SmallestRun> for ShrunkRunJson {
+    fn from(shrunk: &SmallestRun) -> Self {
+        let &SmallestRun { seed, property, from, to } = shrunk;
         Self { seed: seed.to_string(), property: property.name(), from: from.into(), to: to.into() }
     }
 }
 
-impl<'a> Seen<'a> {
-    fn of(bag: &'a Bag, lens: Lens) -> Self {
+impl<'a> DetectionStatsJson<'a> {
+    fn from_results(results: &'a DetectionResults, selector: DetectionSelector) -> Self {
         Self {
-            mostly: bag.mostly(lens),
-            median: bag.quantile(lens, 50),
-            p90: bag.quantile(lens, 90),
-            missed: bag.missed(lens),
-            seeds: bag.campaigns.iter().map(|caught| lens(caught).map(|seen| seen.seeds)).collect(),
+            mostly: results.most_common(selector),
+            median: results.quantile(selector, 50),
+            p90: results.quantile(selector, 90),
+            missed: results.missed(selector),
+            seeds: results
+                .campaigns
+                .iter()
+                .map(|campaign| selector(campaign).map(|detection| detection.seeds))
+                .collect(),
         }
     }
 }
 
 impl<'a> RowJson<'a> {
-    fn of(row: &'a impl Row) -> Self {
-        let one = row.hunted();
+    fn from_row(row: &'a impl Row) -> Self {
+        let result = row.hunted();
         Self {
-            bug: one.bug,
-            section: one.section,
-            properties: one.properties.iter().map(|property| property.name()).collect(),
-            seen: one.seen,
-            campaign: one.campaign,
-            well: one.is_well(),
-            runs: one.bag.runs(),
-            first: Seen::of(&one.bag, Caught::first),
-            early: Seen::of(&one.bag, early),
-            outcome: Seen::of(&one.bag, outcome),
-            shrunk: one.smallest.as_ref().map(SmallestJson::from),
-            stories: row.stories().map(StoriesJson::from),
+            bug: result.bug,
+            section: result.section,
+            properties: result.properties.iter().map(|property| property.name()).collect(),
+            seen: result.seen,
+            campaign: result.campaign,
+            well: result.is_passed(),
+            runs: result.bag.runs(),
+            first: DetectionStatsJson::from_results(&result.bag, CampaignResult::first),
+            early: DetectionStatsJson::from_results(&result.bag, invariant_detection),
+            outcome: DetectionStatsJson::from_results(&result.bag, property_detection),
+            shrunk: result.smallest.as_ref().map(ShrunkRunJson::from),
+            stories: row.stories().map(BlameCountsJson::from),
             untried: row.untried(),
         }
     }
@@ -109,14 +114,14 @@ impl<'a> RowJson<'a> {
 /// The results as one document. Values that depend on the machine are under `env`.
 #[must_use]
 pub fn document(
-    hunted: &[impl Row],
+    results: &[impl Row],
     command: &str,
     (campaigns, seeds): (u64, u64),
     threads: usize,
 ) -> String {
-    let rows: Vec<RowJson<'_>> = hunted.iter().map(RowJson::of).collect();
-    let hunts: Vec<u64> = hunted.iter().map(|one| one.hunted().hunt_ms).collect();
-    let shrinks: Vec<u64> = hunted.iter().map(|one| one.hunted().shrink_ms).collect();
+    let rows: Vec<RowJson<'_>> = results.iter().map(RowJson::from_row).collect();
+    let search_ms: Vec<u64> = results.iter().map(|row| row.hunted().hunt_ms).collect();
+    let shrink_ms: Vec<u64> = results.iter().map(|row| row.hunted().shrink_ms).collect();
     json(&serde_json::json!({
         "format": FORMAT,
         "version": VERSION,
@@ -127,17 +132,18 @@ pub fn document(
         "env": {
             "version": env!("CARGO_PKG_VERSION"),
             "threads": threads,
-            "elapsed_ms": hunts.iter().chain(&shrinks).sum::<u64>(),
-            "bugs_ms": hunts,
-            "shrink_ms": shrinks,
+            "elapsed_ms": search_ms.iter().chain(&shrink_ms).sum::<u64>(),
+            "bugs_ms": search_ms,
+            "shrink_ms": shrink_ms,
         },
     }))
 }
 
 /// The results as lines of JSON.
 #[must_use]
-pub fn json_lines(hunted: &[impl Row]) -> String {
-    let line =
-        |one| json_line(&Tagged { format: FORMAT, version: VERSION, line: "bug", rest: RowJson::of(one) });
-    hunted.iter().map(line).collect()
+pub fn json_lines(results: &[impl Row]) -> String {
+    let line = |row| {
+        json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "bug", rest: RowJson::from_row(row) })
+    };
+    results.iter().map(line).collect()
 }

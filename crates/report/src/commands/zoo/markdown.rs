@@ -1,10 +1,10 @@
 //! The results for planted bugs as a Markdown page: the method, then one table per question.
 
-use crate::commands::zoo::{Hunted, Row, smaller, truth};
-use crate::text::format::{counted, grouped};
+use crate::commands::zoo::{BugResult, Row, blame_cells, shrink_cells};
+use crate::text::format::{format_number, pluralize};
 use crate::text::markdown_table::Align::{self, Left, Right};
 use crate::text::markdown_table::{header, row};
-use whitewater_campaign::zoo::Caught;
+use whitewater_campaign::zoo::CampaignResult;
 
 const DETECTION: &str = "## Seeds to find each bug
 
@@ -53,27 +53,28 @@ const DESCRIPTIONS: &str = "## The bugs
 
 /// The results as a Markdown file.
 #[must_use]
-pub fn markdown(hunted: &[impl Row], command: &str, size: (u64, u64)) -> String {
-    let (bugs, correct): (Vec<_>, Vec<_>) = hunted.iter().partition(|one| one.hunted().bug.is_some());
-    let results: Vec<&Hunted> = bugs.iter().map(|one| one.hunted()).collect();
+pub fn markdown(rows: &[impl Row], command: &str, size: (u64, u64)) -> String {
+    let (bugs, control_rows): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.hunted().bug.is_some());
+    let results: Vec<&BugResult> = bugs.iter().map(|row| row.hunted()).collect();
     [
         introduction(&results, command, size),
-        section(DETECTION, &bugs, detection),
-        section(DIAGNOSIS, &bugs, diagnosis),
-        section(CONTROL, &correct, control),
-        section(DESCRIPTIONS, &results, description),
+        section(DETECTION, &bugs, detection_cells),
+        section(DIAGNOSIS, &bugs, diagnosis_cells),
+        section(CONTROL, &control_rows, control_cells),
+        section(DESCRIPTIONS, &results, description_cells),
     ]
     .concat()
 }
 
-fn introduction(bugs: &[&Hunted], command: &str, (campaigns, seeds): (u64, u64)) -> String {
-    let count = |is: &dyn Fn(&Hunted) -> bool| bugs.iter().filter(|one| is(one)).count() as u64;
-    let smaller_samples = match count(&|one| (one.bag.campaigns.len() as u64) < campaigns) {
+fn introduction(bugs: &[&BugResult], command: &str, (campaigns, seeds): (u64, u64)) -> String {
+    let count =
+        |predicate: &dyn Fn(&BugResult) -> bool| bugs.iter().filter(|bug| predicate(bug)).count() as u64;
+    let smaller_samples = match count(&|bug| (bug.bag.campaigns.len() as u64) < campaigns) {
         0 => String::new(),
         fewer => format!(
             "\nThe sample is smaller for {}, measured with `--bug NAME` and a lower `--campaigns`, so those\n\
              figures are less precise. The columns *found* and *cause found* give each row's sample size.\n",
-            counted(fewer, "bug")
+            pluralize(fewer, "bug")
         ),
     };
     format!(
@@ -83,50 +84,50 @@ fn introduction(bugs: &[&Hunted], command: &str, (campaigns, seeds): (u64, u64))
          and {} with a public report in a real implementation.\n\n\
          Each bug gets {} of up to {}, with disjoint seed ranges. `zoo.json` has the raw\n\
          results. To measure them again:\n\n    {command}\n{smaller_samples}",
-        counted(bugs.len() as u64, "bug"),
-        count(&|one| one.missed() == 0),
-        count(&|one| !one.seen.is_empty()),
-        counted(campaigns, "campaign"),
-        counted(seeds, "seed"),
+        pluralize(bugs.len() as u64, "bug"),
+        count(&|bug| bug.missed_campaigns() == 0),
+        count(&|bug| !bug.seen.is_empty()),
+        pluralize(campaigns, "campaign"),
+        pluralize(seeds, "seed"),
     )
 }
 
 /// The heading and alignment of a column, with its value in one row.
 type Cell = (&'static str, Align, String);
 
-/// A text followed by its table. Empty if there are no rows.
+/// Formats a section: its text, then its table. Empty if there are no rows.
 fn section<R, const N: usize>(text: &str, rows: &[&R], cells: fn(&R) -> [Cell; N]) -> String {
     let Some(first) = rows.first() else { return String::new() };
     let header = header(cells(first).map(|(heading, align, _)| (heading, align)));
-    let body: String = rows.iter().map(|one| row(cells(one).map(|(_, _, value)| value))).collect();
+    let body: String = rows.iter().map(|item| row(cells(item).map(|(_, _, value)| value))).collect();
     format!("\n{text}\n\n{header}{body}")
 }
 
-fn detection(result: &impl Row) -> [Cell; 8] {
-    let one = result.hunted();
-    let [invariant, property] = one.mostly();
-    let found = match result.untried() {
-        0 => failed_campaigns(one),
-        untried => format!("{}, {untried} not triggered", failed_campaigns(one)),
+fn detection_cells(row: &impl Row) -> [Cell; 8] {
+    let bug = row.hunted();
+    let [invariant, property] = bug.most_frequent_violations();
+    let found = match row.untried() {
+        0 => failed_campaigns(bug),
+        untried => format!("{}, {untried} not triggered", failed_campaigns(bug)),
     };
     [
-        ("bug", Left, one.name().to_owned()),
-        ("campaign", Left, one.campaign.to_owned()),
+        ("bug", Left, bug.name().to_owned()),
+        ("campaign", Left, bug.campaign.to_owned()),
         ("found", Right, found),
-        ("median", Right, one.seeds(Caught::first, 50)),
-        ("p90", Right, one.seeds(Caught::first, 90)),
+        ("median", Right, bug.seeds_quantile(CampaignResult::first, 50)),
+        ("p90", Right, bug.seeds_quantile(CampaignResult::first, 90)),
         ("invariant", Left, invariant),
         ("property", Left, property),
-        ("to property", Right, one.to_outcome()),
+        ("to property", Right, bug.median_seeds_to_property()),
     ]
 }
 
-fn diagnosis(result: &impl Row) -> [Cell; 5] {
-    let one = result.hunted();
-    let [steps, faults] = one.smallest.as_ref().map_or(["-", "-"].map(str::to_owned), smaller);
-    let [cause_found, false_blame] = truth(result);
+fn diagnosis_cells(row: &impl Row) -> [Cell; 5] {
+    let bug = row.hunted();
+    let [steps, faults] = bug.smallest.as_ref().map_or(["-", "-"].map(str::to_owned), shrink_cells);
+    let [cause_found, false_blame] = blame_cells(row);
     [
-        ("bug", Left, one.name().to_owned()),
+        ("bug", Left, bug.name().to_owned()),
         ("steps", Right, steps),
         ("faults", Right, faults),
         ("cause found", Right, cause_found),
@@ -134,28 +135,28 @@ fn diagnosis(result: &impl Row) -> [Cell; 5] {
     ]
 }
 
-fn control(result: &impl Row) -> [Cell; 4] {
-    let (one, [_, false_blame]) = (result.hunted(), truth(result));
+fn control_cells(row: &impl Row) -> [Cell; 4] {
+    let (bug, [_, false_blame]) = (row.hunted(), blame_cells(row));
     [
-        ("campaign", Left, one.campaign.to_owned()),
-        ("runs", Right, grouped(one.bag.runs())),
-        ("failed", Right, failed_campaigns(one)),
+        ("campaign", Left, bug.campaign.to_owned()),
+        ("runs", Right, format_number(bug.bag.runs())),
+        ("failed", Right, failed_campaigns(bug)),
         ("false blame", Right, false_blame),
     ]
 }
 
-fn description(one: &Hunted) -> [Cell; 4] {
-    let reports = if one.seen.is_empty() { "none known".to_owned() } else { one.seen.join(", ") };
+fn description_cells(bug: &BugResult) -> [Cell; 4] {
+    let reports = if bug.seen.is_empty() { "none known".to_owned() } else { bug.seen.join(", ") };
     [
-        ("bug", Left, one.name().to_owned()),
-        ("description", Left, one.about.to_owned()),
-        ("rule", Left, one.section.to_owned()),
+        ("bug", Left, bug.name().to_owned()),
+        ("description", Left, bug.about.to_owned()),
+        ("rule", Left, bug.section.to_owned()),
         ("public reports", Left, reports),
     ]
 }
 
-/// The campaigns that reported a failure, out of all: `19/20`.
-fn failed_campaigns(one: &Hunted) -> String {
-    let campaigns = one.bag.campaigns.len();
-    format!("{}/{campaigns}", campaigns - one.missed())
+/// Formats the share of campaigns that reported a failure, such as `19/20`.
+fn failed_campaigns(bug: &BugResult) -> String {
+    let campaigns = bug.bag.campaigns.len();
+    format!("{}/{campaigns}", campaigns - bug.missed_campaigns())
 }

@@ -1,4 +1,4 @@
-//! Shows how well planted bugs are found: as tables for people, as a Markdown file to keep, and as JSON.
+//! Reports how well planted bugs are detected, as terminal tables, as Markdown and as JSON.
 
 mod json;
 mod markdown;
@@ -8,78 +8,82 @@ pub use json::{document, json_lines};
 pub use markdown::markdown;
 pub use table::table;
 
-use crate::text::format::grouped;
-use whitewater_campaign::smallest::Smallest;
-use whitewater_campaign::truth::Stories;
-use whitewater_campaign::zoo::{Bag, Caught, Lens, Sighting};
+use crate::text::format::format_number;
+use whitewater_campaign::blame_check::BlameCheckTotals;
+use whitewater_campaign::smallest::SmallestRun;
+use whitewater_campaign::zoo::{CampaignResult, Detection, DetectionResults, DetectionSelector};
 use whitewater_check::property::{Class, Property};
-use whitewater_sim::verdict::Measured;
+use whitewater_sim::verdict::ExpectationResult;
 
-/// The search for one bug, with its results.
+#[doc(hidden)]
+pub use crate::compat::zoo::*;
+
+/// A planted bug and the results of the campaigns that searched for it.
 #[derive(Clone, Debug)]
-pub struct Hunted {
-    /// The name of the bug. `None` for the correct node, in which nothing must be found.
+pub struct BugResult {
+    /// The name of the bug. `None` for the correct Raft, which must pass every campaign.
     pub bug: Option<&'static str>,
-    /// The mistake, in one sentence.
+    /// A one-sentence description of the bug.
     pub about: &'static str,
-    /// The section with the rule that the bug breaks.
+    /// The section of the paper or thesis with the rule that the bug violates.
     pub section: &'static str,
-    /// The properties that reveal the bug. One of them is enough.
+    /// The properties that can detect the bug. A violation of any one counts as a detection.
     pub properties: Vec<Property>,
-    /// Real systems in which this mistake was found. Empty if there is no public report.
+    /// Public reports of the same bug in real systems. Empty if none is known.
     pub seen: &'static [&'static str],
     /// The campaign that searched for it.
     pub campaign: &'static str,
-    /// The results of the campaigns.
-    pub bag: Bag,
-    /// The smallest run that shows the bug. `None` if no single run shows it, or none was shrunk.
-    pub smallest: Option<Smallest>,
+    /// The detection results of all campaigns.
+    pub bag: DetectionResults,
+    /// The shrunk run that reproduces the bug. `None` if no single run shows it, or none was shrunk.
+    pub smallest: Option<SmallestRun>,
     /// The duration of the search, in milliseconds of real time.
     pub hunt_ms: u64,
     /// The duration of shrinking, in milliseconds of real time.
     pub shrink_ms: u64,
 }
 
-/// A row of the tables: the search for one bug, and the check of its explanations, if there was one.
+/// A table row: the detection results for one bug and, optionally, its blame check.
 pub trait Row {
-    /// The search and its results.
-    fn hunted(&self) -> &Hunted;
+    /// Returns the detection results.
+    fn hunted(&self) -> &BugResult;
 
-    /// How many explanations are true. `None` if none was checked.
-    fn stories(&self) -> Option<Stories> {
+    /// Returns the blame check counts: how many explanations blame the right step. `None` if no
+    /// explanation was checked.
+    fn stories(&self) -> Option<BlameCheckTotals> {
         None
     }
 
-    /// In how many campaigns that missed the bug it changed no run, so that it was not tried.
+    /// Returns the number of campaigns that missed the bug because it was never triggered.
     fn untried(&self) -> usize {
         0
     }
 }
 
-impl Row for Hunted {
-    fn hunted(&self) -> &Hunted {
+impl Row for BugResult {
+    fn hunted(&self) -> &BugResult {
         self
     }
 }
 
-/// The search for one bug, and what was looked into after it.
+/// The detection results for one bug, with its blame check and trigger count.
 #[derive(Clone, Debug)]
-pub struct Looked {
-    /// The search.
-    pub hunted: Hunted,
-    /// How many explanations are true, if any was checked.
-    pub stories: Option<Stories>,
-    /// In how many campaigns that missed the bug it changed no run.
+pub struct CheckedBugResult {
+    /// The detection results.
+    pub hunted: BugResult,
+    /// The blame check counts, if any explanation was checked.
+    pub stories: Option<BlameCheckTotals>,
+    /// The number of campaigns that missed the bug because it was never triggered.
     pub untried: usize,
 }
 
-impl Row for Looked {
-    fn hunted(&self) -> &Hunted {
+impl Row for CheckedBugResult {
+    fn hunted(&self) -> &BugResult {
         &self.hunted
     }
 
-    fn stories(&self) -> Option<Stories> {
-        self.stories.filter(|stories| stories.told > 0)
+    fn stories(&self) -> Option<BlameCheckTotals> {
+        self.stories.filter(|counts| counts.told > 0)
     }
 
     fn untried(&self) -> usize {
@@ -87,24 +91,26 @@ impl Row for Looked {
     }
 }
 
-/// The share of explanations that blame a decisive step, and the number of false accusations.
-fn truth(row: &impl Row) -> [String; 2] {
-    let Some(Stories { told, named, false_accusations }) = row.stories() else {
+/// Formats the share of explanations that blame a decisive step, and the number of lines that blame
+/// a correct step.
+fn blame_cells(row: &impl Row) -> [String; 2] {
+    let Some(BlameCheckTotals { told: explained, named: cause_found, false_accusations }) = row.stories()
+    else {
         return ["-", "-"].map(str::to_owned);
     };
     let share = match row.hunted().bug {
-        Some(_) => format!("{named}/{told}"),
+        Some(_) => format!("{cause_found}/{explained}"),
         None => "-".to_owned(),
     };
-    [share, grouped(false_accusations)]
+    [share, format_number(false_accusations)]
 }
 
-impl Hunted {
-    /// Returns true if the result is as expected: at most one campaign in twenty missed the bug, or no campaign found
-    /// anything in the correct node.
+impl BugResult {
+    /// Returns true if at most 5% of the campaigns missed the bug or, for the correct Raft, if no
+    /// campaign failed.
     #[must_use]
-    pub fn is_well(&self) -> bool {
-        let (missed, campaigns) = (self.missed(), self.bag.campaigns.len());
+    pub fn is_passed(&self) -> bool {
+        let (missed, campaigns) = (self.missed_campaigns(), self.bag.campaigns.len());
         match self.bug {
             Some(_) => missed * 20 <= campaigns,
             None => missed == campaigns,
@@ -115,47 +121,53 @@ impl Hunted {
         self.bug.unwrap_or("(no bug)")
     }
 
-    fn missed(&self) -> usize {
-        self.bag.missed(Caught::first)
+    fn missed_campaigns(&self) -> usize {
+        self.bag.missed(CampaignResult::first)
     }
 
-    fn wants(&self, class: Class) -> bool {
+    fn expects_class(&self, class: Class) -> bool {
         self.properties.iter().any(|property| property.class() == class)
     }
 
-    /// The number of seeds that was enough for `percent` percent of the campaigns.
-    fn seeds(&self, lens: Lens, percent: usize) -> String {
-        self.bag.quantile(lens, percent).map_or("-".to_owned(), grouped)
+    /// Formats the number of seeds within which `percent` percent of the campaigns detected the bug.
+    fn seeds_quantile(&self, selector: DetectionSelector, percent: usize) -> String {
+        self.bag.quantile(selector, percent).map_or("-".to_owned(), format_number)
     }
 
-    /// The number of seeds after which half of the campaigns saw an outcome. Empty if no outcome reveals this bug.
-    fn to_outcome(&self) -> String {
-        if self.wants(Class::Outcome) { self.seeds(outcome, 50) } else { String::new() }
+    /// Formats the median number of seeds until a safety or liveness violation. Empty if no such
+    /// property detects this bug.
+    fn median_seeds_to_property(&self) -> String {
+        if self.expects_class(Class::Outcome) {
+            self.seeds_quantile(property_detection, 50)
+        } else {
+            String::new()
+        }
     }
 
-    /// The early property and the outcome that most campaigns found. Empty for a class that does not reveal this bug.
-    fn mostly(&self) -> [String; 2] {
-        [(early as Lens, Class::Early), (outcome, Class::Outcome)].map(|(lens, class)| {
-            match self.bag.mostly(lens) {
-                Some(what) => Measured::title_of(what).to_owned(),
-                None if self.wants(class) => "never".to_owned(),
+    /// Returns the protocol invariant and the safety or liveness property that most campaigns violated.
+    /// An entry is empty if no property of its class detects this bug.
+    fn most_frequent_violations(&self) -> [String; 2] {
+        [(invariant_detection as DetectionSelector, Class::Early), (property_detection, Class::Outcome)].map(
+            |(selector, class)| match self.bag.most_common(selector) {
+                Some(name) => ExpectationResult::title_of(name).to_owned(),
+                None if self.expects_class(class) => "never".to_owned(),
                 None => String::new(),
-            }
-        })
+            },
+        )
     }
 }
 
-fn early(caught: &Caught) -> Option<&Sighting> {
-    caught.early.as_ref()
+fn invariant_detection(campaign: &CampaignResult) -> Option<&Detection> {
+    campaign.early.as_ref()
 }
 
-fn outcome(caught: &Caught) -> Option<&Sighting> {
-    caught.outcome.as_ref()
+fn property_detection(campaign: &CampaignResult) -> Option<&Detection> {
+    campaign.outcome.as_ref()
 }
 
 /// The steps and faults of the smallest run, before and after shrinking.
-fn smaller(smallest: &Smallest) -> [String; 2] {
-    let Smallest { from, to, .. } = smallest;
-    let change = |from: u64, to: u64| format!("{} -> {}", grouped(from), grouped(to));
+fn shrink_cells(shrunk: &SmallestRun) -> [String; 2] {
+    let SmallestRun { from, to, .. } = shrunk;
+    let change = |from: u64, to: u64| format!("{} -> {}", format_number(from), format_number(to));
     [change(from.steps.into(), to.steps.into()), change(from.faults as u64, to.faults as u64)]
 }

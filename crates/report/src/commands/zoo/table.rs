@@ -1,164 +1,165 @@
-//! The results for planted bugs as text: one table for how soon each bug was found, one for the smallest run, and one
-//! for how many explanations are true.
-//!
-//! There are three tables, so that a line stays short enough for a terminal.
+//! Formats the results for planted bugs as three tables: detection speed, shrunk runs and blame
+//! accuracy. A single table would be too wide for a terminal.
 
-use crate::commands::zoo::{Hunted, Row, smaller, truth};
-use crate::text::format::{counted, grouped};
-use crate::text::styled::{Page, Style};
-use whitewater_campaign::smallest::Smallest;
-use whitewater_campaign::zoo::Caught;
+use crate::commands::zoo::{BugResult, Row, blame_cells, shrink_cells};
+use crate::text::format::{format_number, pluralize};
+use crate::text::styled::{Style, StyledText};
+use whitewater_campaign::smallest::SmallestRun;
+use whitewater_campaign::zoo::CampaignResult;
 
 /// The headings of a table after the name column. The flag is true for a column of numbers.
-type Heads<const N: usize> = [(&'static str, bool); N];
+type Headings<const N: usize> = [(&'static str, bool); N];
 
-/// The columns about how soon a bug was found.
-const FOUND: Heads<5> =
+const DETECTION_COLUMNS: Headings<5> =
     [("campaign", false), ("median", true), ("p90", true), ("property", true), ("first violations", false)];
 
-/// The units of the first table.
+/// Explains the units of the detection table.
 const LEGEND: &str =
     "     median, p90: seeds to any violation; property: median seeds to a safety or liveness violation";
 
-/// The columns about how many explanations are true.
-const TRUE: Heads<3> = [("runs", true), ("cause found", true), ("false blame", true)];
+/// The columns of the table on how often explanations blame the right step.
+const BLAME_COLUMNS: Headings<3> = [("runs", true), ("cause found", true), ("false blame", true)];
 
-/// The columns about the smallest run.
-const SMALL: Heads<5> =
+const SHRINK_COLUMNS: Headings<5> =
     [("violated", false), ("seed", true), ("steps", true), ("faults", true), ("nodes", true)];
 
 /// The results as text.
 #[must_use]
-pub fn table(hunted: &[impl Row]) -> Page {
-    let mut page = found(hunted);
-    let all = || hunted.iter().map(Row::hunted);
-    let small: Vec<(&Hunted, [String; 5])> =
-        all().filter_map(|one| Some((one, small_cells(one.smallest.as_ref()?)))).collect();
-    page.append(another("shrunk", SMALL, &small));
-    let told = hunted.iter().filter(|row| row.stories().is_some());
-    let told: Vec<(&Hunted, [String; 3])> = told.map(|row| (row.hunted(), true_cells(row))).collect();
-    page.append(another("explained", TRUE, &told));
-    let passed = all().filter(|one| one.is_well()).count();
-    page.end_line().plain(format!("{passed} passed, {} failed", hunted.len() - passed)).end_line();
-    page
+pub fn table(results: &[impl Row]) -> StyledText {
+    let mut output = detection_table(results);
+    let bugs = || results.iter().map(Row::hunted);
+    let shrunk: Vec<(&BugResult, [String; 5])> =
+        bugs().filter_map(|bug| Some((bug, shrink_row(bug.smallest.as_ref()?)))).collect();
+    output.append(extra_table("shrunk", SHRINK_COLUMNS, &shrunk));
+    let explained = results.iter().filter(|row| row.stories().is_some());
+    let explained: Vec<(&BugResult, [String; 3])> =
+        explained.map(|row| (row.hunted(), blame_row(row))).collect();
+    output.append(extra_table("explained", BLAME_COLUMNS, &explained));
+    let passed = bugs().filter(|bug| bug.is_passed()).count();
+    output.end_line().plain(format!("{passed} passed, {} failed", results.len() - passed)).end_line();
+    output
 }
 
-/// Another table below the first. Empty if it has no rows.
-fn another<const N: usize>(name: &'static str, heads: Heads<N>, rows: &[(&Hunted, [String; N])]) -> Page {
-    let mut page = Page::new();
+/// Formats a table that follows the detection table. Empty if it has no rows.
+fn extra_table<const N: usize>(
+    name: &'static str,
+    headings: Headings<N>,
+    rows: &[(&BugResult, [String; N])],
+) -> StyledText {
+    let mut output = StyledText::new();
     if !rows.is_empty() {
-        let columns = Columns::new(name, heads, rows);
-        page.end_line().append(columns.head());
+        let columns = Columns::new(name, headings, rows);
+        output.end_line().append(columns.header());
         for row in rows {
-            page.plain("     ").append(columns.row(row)).end_line();
+            output.plain("     ").append(columns.row(row)).end_line();
         }
     }
-    page
+    output
 }
 
-fn true_cells(row: &impl Row) -> [String; 3] {
-    let [named, false_accusations] = truth(row);
-    [grouped(row.stories().map_or(0, |stories| stories.told)), named, false_accusations]
+fn blame_row(row: &impl Row) -> [String; 3] {
+    let [cause_found, false_accusations] = blame_cells(row);
+    [format_number(row.stories().map_or(0, |stories| stories.told)), cause_found, false_accusations]
 }
 
-/// The table that shows how soon each bug was found.
-fn found(hunted: &[impl Row]) -> Page {
-    let rows: Vec<(&Hunted, [String; 5])> =
-        hunted.iter().map(Row::hunted).map(|one| (one, found_cells(one))).collect();
-    let columns = Columns::new("bug", FOUND, &rows);
-    let mut page = columns.head();
-    for (row, untried) in rows.iter().zip(hunted.iter().map(Row::untried)) {
-        match row.0.is_well() {
-            true => page.add(Style::Good, "PASS "),
-            false => page.add(Style::Bad, "FAIL "),
+/// Formats the table of how many seeds it took to detect each bug.
+fn detection_table(results: &[impl Row]) -> StyledText {
+    let rows: Vec<(&BugResult, [String; 5])> =
+        results.iter().map(Row::hunted).map(|bug| (bug, detection_row(bug))).collect();
+    let columns = Columns::new("bug", DETECTION_COLUMNS, &rows);
+    let mut output = columns.header();
+    for (row, untriggered) in rows.iter().zip(results.iter().map(Row::untried)) {
+        match row.0.is_passed() {
+            true => output.add(Style::Good, "PASS "),
+            false => output.add(Style::Bad, "FAIL "),
         };
-        page.append(columns.row(row)).end_line();
-        page.append(remark(row.0, untried));
+        output.append(columns.row(row)).end_line();
+        output.append(failure_note(row.0, untriggered));
     }
-    page.add(Style::Dim, LEGEND).end_line();
-    page
+    output.add(Style::Dim, LEGEND).end_line();
+    output
 }
 
-/// A remark if a campaign missed a bug, or found something in the correct node.
-fn remark(one: &Hunted, untried: usize) -> Page {
-    let (campaigns, missed) = (one.bag.campaigns.len(), one.missed());
-    let remark = match one.bug {
+/// Formats a note if a campaign missed the bug or failed on the correct Raft.
+fn failure_note(bug: &BugResult, untriggered: usize) -> StyledText {
+    let (campaigns, missed) = (bug.bag.campaigns.len(), bug.missed_campaigns());
+    let note = match bug.bug {
         Some(_) if missed > 0 => Some(("missed by", missed)),
         None if missed < campaigns => Some(("the correct Raft failed in", campaigns - missed)),
         Some(_) | None => None,
     };
-    let mut page = Page::new();
-    if let Some((what, count)) = remark {
-        let style = if one.is_well() { Style::Notice } else { Style::Bad };
-        let campaigns = counted(campaigns as u64, "campaign");
-        page.plain("     ").add(style, format!("{what} {count} of {campaigns}"));
-        if untried > 0 {
-            page.plain(format!("; the bug was never triggered in {untried} of them"));
+    let mut output = StyledText::new();
+    if let Some((label, count)) = note {
+        let style = if bug.is_passed() { Style::Notice } else { Style::Bad };
+        let campaigns = pluralize(campaigns as u64, "campaign");
+        output.plain("     ").add(style, format!("{label} {count} of {campaigns}"));
+        if untriggered > 0 {
+            output.plain(format!("; the bug was never triggered in {untriggered} of them"));
         }
-        page.end_line();
+        output.end_line();
     }
-    page
+    output
 }
 
-fn found_cells(one: &Hunted) -> [String; 5] {
-    let [early, outcome] = one.mostly();
-    let arrow = if early.is_empty() || outcome.is_empty() { "" } else { " -> " };
+fn detection_row(bug: &BugResult) -> [String; 5] {
+    let [invariant, property] = bug.most_frequent_violations();
+    let arrow = if invariant.is_empty() || property.is_empty() { "" } else { " -> " };
     [
-        one.campaign.to_owned(),
-        one.seeds(Caught::first, 50),
-        one.seeds(Caught::first, 90),
-        one.to_outcome(),
-        format!("{early}{arrow}{outcome}"),
+        bug.campaign.to_owned(),
+        bug.seeds_quantile(CampaignResult::first, 50),
+        bug.seeds_quantile(CampaignResult::first, 90),
+        bug.median_seeds_to_property(),
+        format!("{invariant}{arrow}{property}"),
     ]
 }
 
-fn small_cells(smallest: &Smallest) -> [String; 5] {
-    let [steps, faults] = smaller(smallest);
-    let nodes = format!("{} -> {}", smallest.from.nodes, smallest.to.nodes);
-    [smallest.property.name().to_owned(), grouped(smallest.seed), steps, faults, nodes]
+fn shrink_row(shrunk: &SmallestRun) -> [String; 5] {
+    let [steps, faults] = shrink_cells(shrunk);
+    let nodes = format!("{} -> {}", shrunk.from.nodes, shrunk.to.nodes);
+    [shrunk.property.name().to_owned(), format_number(shrunk.seed), steps, faults, nodes]
 }
 
 /// The columns of a table, as wide as their content.
 struct Columns<const N: usize> {
     /// The heading and the width of the name column.
-    names: (&'static str, usize),
-    heads: Heads<N>,
+    name_column: (&'static str, usize),
+    headings: Headings<N>,
     widths: [usize; N],
 }
 
 impl<const N: usize> Columns<N> {
-    fn new(name: &'static str, heads: Heads<N>, rows: &[(&Hunted, [String; N])]) -> Self {
-        let names = rows.iter().map(|(one, _)| one.name().chars().count()).max().unwrap_or(0);
+    fn new(name: &'static str, headings: Headings<N>, rows: &[(&BugResult, [String; N])]) -> Self {
+        let name_width = rows.iter().map(|(bug, _)| bug.name().chars().count()).max().unwrap_or(0);
         let width = |column: usize| {
             let cells = rows.iter().map(|(_, cells)| cells[column].chars().count());
-            cells.chain([heads[column].0.len()]).max().unwrap_or(0)
+            cells.chain([headings[column].0.len()]).max().unwrap_or(0)
         };
-        Self { names: (name, names.max(name.len())), heads, widths: std::array::from_fn(width) }
+        Self { name_column: (name, name_width.max(name.len())), headings, widths: std::array::from_fn(width) }
     }
 
-    /// The cells on one line, without spaces after the last one.
+    /// Joins the cells into one aligned line without trailing spaces.
     fn line(&self, cells: [&str; N]) -> String {
-        let numbers = self.heads.map(|(_, is_number)| is_number);
+        let is_numeric = self.headings.map(|(_, is_number)| is_number);
         let cell = |((text, is_number), width): ((&str, bool), usize)| match is_number {
             true => format!("  {text:>width$}"),
             false => format!("  {text:<width$}"),
         };
-        let line: String = cells.into_iter().zip(numbers).zip(self.widths).map(cell).collect();
+        let line: String = cells.into_iter().zip(is_numeric).zip(self.widths).map(cell).collect();
         line.trim_end().to_owned()
     }
 
-    fn head(&self) -> Page {
-        let (name, width) = self.names;
-        let mut page = Page::new();
-        let line = self.line(self.heads.map(|(head, _)| head));
-        page.add(Style::Dim, format!("     {name:<width$}{line}")).end_line();
-        page
+    fn header(&self) -> StyledText {
+        let (name, width) = self.name_column;
+        let mut output = StyledText::new();
+        let line = self.line(self.headings.map(|(heading, _)| heading));
+        output.add(Style::Dim, format!("     {name:<width$}{line}")).end_line();
+        output
     }
 
-    fn row(&self, (one, cells): &(&Hunted, [String; N])) -> Page {
-        let mut page = Page::new();
-        let name = format!("{:<width$}", one.name(), width = self.names.1);
-        page.add(Style::Strong, name).plain(self.line(cells.each_ref().map(String::as_str)));
-        page
+    fn row(&self, (bug, cells): &(&BugResult, [String; N])) -> StyledText {
+        let mut output = StyledText::new();
+        let name = format!("{:<width$}", bug.name(), width = self.name_column.1);
+        output.add(Style::Strong, name).plain(self.line(cells.each_ref().map(String::as_str)));
+        output
     }
 }

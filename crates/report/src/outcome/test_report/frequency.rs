@@ -1,29 +1,30 @@
 //! Compares how often each known failure occurred in a suite with how often it was recorded.
 //!
-//! Two bugs can have the same cause. A new one then shows only as more failing runs.
+//! A new bug can have the same cause as a known failure. It then shows up only as more failing runs.
 
-use crate::outcome::failure_kinds::Kind;
-use crate::outcome::test_report::exemptions::RECORD;
+use crate::outcome::failure_items::FailureItem;
+use crate::outcome::test_report::exemptions::RECORD_COMMAND;
 use crate::outcome::test_report::{Status, TestReport};
-use crate::sections::headline::{Severity, detail, fail_line, replay};
-use crate::text::format::{counted, grouped, printable};
-use crate::text::styled::Page;
+use crate::sections::headline::{Severity, detail, fail_line, replay_line};
+use crate::text::format::{format_number, pluralize, printable};
+use crate::text::styled::StyledText;
 use whitewater_check::exemptions::{Frequency, KnownFailure};
 
-/// Every required scenario runs at least once, so below this budget the number of runs shrinks by less than the budget.
+/// The smallest step budget to which limits scale down. Every required scenario runs at least once,
+/// so below this budget the number of runs is no longer proportional to the budget.
 const MIN_BUDGET: u64 = 900_000;
 
-/// The most runs that may match an entry in a suite with this budget.
+/// Returns the maximum number of runs that may match a known failure in a suite with this budget.
 ///
 /// Both counts are samples, so the limit is three standard deviations of their difference above the expected count,
 /// and two runs more for the smallest counts. Budgets weight the scenarios a little differently, so it is also at
 /// least a quarter above that count.
-pub(super) fn limit(recorded: Frequency, budget: u64) -> u64 {
+pub(super) fn max_matching_runs(recorded: Frequency, budget: u64) -> u64 {
     /// Counts are in thousandths of a run.
     const UNIT: u128 = 1_000;
-    let (now, then) = (budget.max(MIN_BUDGET.min(recorded.budget)), recorded.budget.max(1));
-    let (now, then) = (u128::from(now), u128::from(then));
-    let scaled = |count: u128| count.saturating_mul(now) / then;
+    let (new_budget, old_budget) = (budget.max(MIN_BUDGET.min(recorded.budget)), recorded.budget.max(1));
+    let (new_budget, old_budget) = (u128::from(new_budget), u128::from(old_budget));
+    let scaled = |count: u128| count.saturating_mul(new_budget) / old_budget;
     let expected = scaled(u128::from(recorded.runs) * UNIT);
     // A failure that the recorded suite missed may still occur a few times in a much larger one.
     let sampled = scaled(u128::from(recorded.runs.max(1)) * UNIT);
@@ -33,44 +34,45 @@ pub(super) fn limit(recorded: Frequency, budget: u64) -> u64 {
 }
 
 impl TestReport {
-    /// The most runs that may match an entry. `None` if it has no frequency, or if this is not a suite.
-    pub(super) fn limit_of(&self, known: &KnownFailure) -> Option<u64> {
-        // While the list is recorded, the counts replace the old ones.
+    /// Returns the maximum number of runs that may match a known failure. `None` if it has no recorded
+    /// frequency, or if this is not a suite.
+    pub(super) fn run_limit(&self, known: &KnownFailure) -> Option<u64> {
+        // No limit applies while known failures are being recorded: the new counts replace the old.
         let suite = self.suite.as_ref().filter(|_| !self.exemptions.accepts_all())?;
-        Some(limit(known.recorded?, suite.budget()))
+        Some(max_matching_runs(known.recorded?, suite.budget()))
     }
 
-    /// The known failures that matched clearly more runs than were recorded.
-    pub(super) fn too_frequent(&self) -> impl Iterator<Item = (&KnownFailure, Kind)> {
+    /// Returns the known failures that matched significantly more runs than were recorded.
+    pub(super) fn too_frequent(&self) -> impl Iterator<Item = (&KnownFailure, FailureItem)> {
         self.known_failures().into_iter().filter_map(|known| {
-            let (count, limit) = (self.causes.known.get(&known.cause)?, self.limit_of(known)?);
+            let (count, limit) = (self.causes.known.get(&known.cause)?, self.run_limit(known)?);
             let recorded = known.recorded.filter(|_| count.runs > limit)?;
             let fact = format!(
                 "`{}` matched {}, and at most {} may: its entry records {} with a budget of {}",
                 printable(&known.cause.to_string()),
-                counted(count.runs, "run"),
-                grouped(limit),
-                counted(recorded.runs, "run"),
-                counted(recorded.budget, "step"),
+                pluralize(count.runs, "run"),
+                format_number(limit),
+                pluralize(recorded.runs, "run"),
+                pluralize(recorded.budget, "step"),
             );
             let title = "known failure is more frequent than recorded".to_owned();
-            let mut kind = Kind::new(Status::of_failure(known.cause.property()), title, fact);
-            kind.facts.push(format!("A new bug may have the same cause. If not, run `{RECORD}`."));
-            kind.replay = count.example.as_ref().and_then(|(seed, name)| {
-                let subject = self.record.subjects.iter().find(|one| one.scenario.name() == name)?;
-                Some(subject.repeat(*seed, "--no-known-failures"))
+            let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, fact);
+            item.facts.push(format!("A new bug may have the same cause. If not, run `{RECORD_COMMAND}`."));
+            item.replay = count.example.as_ref().and_then(|(seed, name)| {
+                let subject = self.record.subjects.iter().find(|subject| subject.scenario.name() == name)?;
+                Some(subject.rerun_command(*seed, "--no-known-failures"))
             });
-            Some((known, kind))
+            Some((known, item))
         })
     }
 
     /// The text of [`TestReport::too_frequent`].
-    pub(super) fn frequency_failures(&self) -> impl Iterator<Item = (Severity, Page)> {
-        self.too_frequent().map(|(known, kind)| {
-            let mut page = fail_line(&kind.title, "");
-            kind.facts.into_iter().for_each(|fact| _ = page.append(detail(fact)));
-            kind.replay.iter().for_each(|command| _ = page.append(replay(command)));
-            (Severity::of(known.cause.property()), page)
+    pub(super) fn frequency_failures(&self) -> impl Iterator<Item = (Severity, StyledText)> {
+        self.too_frequent().map(|(known, item)| {
+            let mut text = fail_line(&item.title, "");
+            item.facts.into_iter().for_each(|fact| _ = text.append(detail(fact)));
+            item.replay.iter().for_each(|command| _ = text.append(replay_line(command)));
+            (Severity::from_property(known.cause.property()), text)
         })
     }
 }
@@ -80,9 +82,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_scales_with_the_budget_and_tightens_with_the_count() {
+    fn run_limit_scales_with_budget_and_recorded_count() {
         let (default, ci) = (900_000, 9_000_000);
-        for (runs, then, now, expected) in [
+        for (runs, old_budget, new_budget, expected) in [
             (0, default, default, 6),
             (3, default, default, 12),
             (30, ci, default, 10),
@@ -95,7 +97,11 @@ mod tests {
             (4_000, ci, ci, 5_000),
             (u64::MAX, 1, u64::MAX, u64::MAX),
         ] {
-            assert_eq!(limit(Frequency::new(runs, then), now), expected, "{runs} runs in {then}, now {now}");
+            assert_eq!(
+                max_matching_runs(Frequency::new(runs, old_budget), new_budget),
+                expected,
+                "{runs} runs in {old_budget}, now {new_budget}"
+            );
         }
     }
 }

@@ -36,15 +36,15 @@ pub struct TestReport {
     pub interrupted: bool,
     /// Whether `--fail-fast` stopped the campaign.
     pub failed_fast: bool,
-    /// What ties these results to their campaign. Only shards and checkpoints have it.
+    /// The fingerprint of the campaign. Only shards and checkpoints have one.
     pub identity: Option<Identity>,
-    /// For saved failures, by file name: which run reproduces it, or which runs passed.
+    /// For each saved failure, by file name: the run that reproduces it, or the runs that passed.
     pub evidence: BTreeMap<String, String>,
-    /// For explained capsules, by path: the seed that found the failure. It is not the seed of the group if a
-    /// saved capsule has taken the place of its run. A restored report has none.
+    /// For each explained capsule, by path: the seed that found the failure. This differs from the
+    /// group's seed if a saved capsule replaced its run. Empty in a restored report.
     #[doc(hidden)]
     pub capsule_seeds: BTreeMap<String, u64>,
-    /// How `whitewater test` chose the runs.
+    /// The suite settings, if the command was `whitewater test`.
     pub(crate) suite: Option<Suite>,
     /// The results of the regression tests. Only `whitewater test` has them.
     pub regressions: Option<Regressions>,
@@ -54,39 +54,48 @@ pub struct TestReport {
     pub exemptions: Exemptions,
     /// Whether the text includes the entries of the project file that would accept the failures.
     pub suggests_known_failures: bool,
-    /// For each scenario, the number of seeds that the system refused.
+    /// For each scenario, the number of seeds skipped because the system does not support them.
     pub(crate) skipped: Vec<u128>,
-    /// The share of the campaign that the command had to cover.
+    /// The shard of the campaign that the command had to run.
     pub(crate) scope: Shard,
 }
 
 impl TestReport {
-    /// The report on these results. Each subject has the seeds that were requested.
+    /// Creates the report for these results. Each subject must hold the seeds that were requested.
     #[must_use]
     pub fn new(mut record: Record) -> Self {
-        let scope = record.shards.only().unwrap_or(Shard::WHOLE);
+        let scope = record.shards.single_shard().unwrap_or(Shard::WHOLE);
         let skipped = |(subject, summary): (&Subject, &mut Summary)| {
-            // A scenario that is refused as a whole has no count of its own: none of its seeds was tried.
+            // A scenario that is unsupported as a whole never tried a seed, so count them all as skipped.
             if summary.refused.is_some() && summary.skipped_of(subject.seeds) == 0 {
                 summary.skip_runs(scope.count(subject.seeds).saturating_sub(summary.totals.runs.into()));
             }
             summary.skipped_of(subject.seeds)
         };
         let skipped = record.subjects.iter().zip(&mut record.summaries).map(skipped).collect();
-        Self::counted(record, skipped)
+        Self::with_skipped(record, skipped)
     }
 
     /// The report on scenarios that were run without a campaign folder.
     #[must_use]
     pub fn of_scenarios(subjects: Vec<Subject>, summaries: Vec<Summary>) -> Self {
-        let (groups, earlier, hung) = Default::default();
+        let (groups, retried, hung) = Default::default();
         let shards = Shards::one(Shard::WHOLE);
-        Self::new(Record { subjects, summaries, groups, earlier, hung, shards, named: 0, timed: false })
+        Self::new(Record {
+            subjects,
+            summaries,
+            groups,
+            earlier: retried,
+            hung,
+            shards,
+            named: 0,
+            timed: false,
+        })
     }
 
-    /// The report on results whose skipped runs are known.
-    pub(crate) fn counted(record: Record, skipped: Vec<u128>) -> Self {
-        let scope = record.shards.only().unwrap_or(Shard::WHOLE);
+    /// Creates a report with the given number of skipped runs for each scenario.
+    pub(crate) fn with_skipped(record: Record, skipped: Vec<u128>) -> Self {
+        let scope = record.shards.single_shard().unwrap_or(Shard::WHOLE);
         let evidence = BTreeMap::new();
         Self {
             capsule_seeds: BTreeMap::new(),
@@ -105,8 +114,8 @@ impl TestReport {
         }
     }
 
-    /// Limits a campaign with a time limit to the seeds that it started, given for each scenario. Every scenario that
-    /// the system supports still needs one run.
+    /// Restricts a time-limited campaign to the seeds that it started, given per scenario. Every
+    /// scenario that the system supports still requires one run.
     pub fn limit_to(&mut self, started: impl IntoIterator<Item = Option<SeedRange>>) {
         let Record { subjects, summaries, .. } = &mut self.record;
         let scenarios = subjects.iter_mut().zip(summaries).zip(&mut self.skipped);
@@ -116,7 +125,7 @@ impl TestReport {
                 None if summary.refused.is_some() => (0, 0),
                 None => (self.scope.count(subject.seeds).min(1), 0),
             };
-            subject.seeds = started.unwrap_or(SeedRange::one(subject.seeds.first()));
+            subject.seeds = started.unwrap_or(SeedRange::single(subject.seeds.first()));
         }
     }
 
@@ -135,17 +144,18 @@ impl TestReport {
     }
 
     fn has_only_regressions(&self) -> bool {
-        self.record.subjects.is_empty() && self.regressions.as_ref().is_some_and(|all| all.only)
+        self.record.subjects.is_empty()
+            && self.regressions.as_ref().is_some_and(|regressions| regressions.only)
     }
 
     /// For each scenario, the runs in the scope of the command that were neither finished nor skipped.
-    pub(crate) fn unfinished(&self) -> impl Iterator<Item = u128> {
+    pub(crate) fn unfinished_runs(&self) -> impl Iterator<Item = u128> {
         self.record.results().into_iter().zip(&self.skipped).map(|((subject, summary), &skipped)| {
-            let due = match self.record.timed || self.scope == Shard::WHOLE {
+            let expected = match self.record.timed || self.scope == Shard::WHOLE {
                 true => summary.wanted,
                 false => self.scope.count(subject.seeds).saturating_sub(skipped),
             };
-            due.saturating_sub(summary.totals.runs.into())
+            expected.saturating_sub(summary.totals.runs.into())
         })
     }
 }
@@ -157,7 +167,7 @@ impl From<Record> for TestReport {
             return Self::new(record);
         }
         let skipped = vec![0; record.subjects.len()];
-        let mut report = Self::counted(record, skipped);
+        let mut report = Self::with_skipped(record, skipped);
         for (subject, summary) in report.record.subjects.iter().zip(&mut report.record.summaries) {
             if summary.totals.runs == 0 {
                 summary.wanted = report.scope.count(subject.seeds).min(summary.refused.is_none().into());

@@ -1,15 +1,15 @@
 //! The results of the regression tests of `whitewater test`.
 
-use crate::outcome::failure_kinds::Kind;
+use crate::outcome::failure_items::FailureItem;
 use crate::outcome::status::Status;
-use crate::sections::headline::{Severity, detail, fail_line, heading, replay};
-use crate::subject::{Asked, Tested, quoted, with_external, with_project_flags};
-use crate::text::format::{counted, grouped, printable};
-use crate::text::styled::{Page, Style};
+use crate::sections::headline::{Severity, detail, fail_line, heading, replay_line};
+use crate::subject::{CommandOptions, SystemUnderTest, quoted, with_external, with_project_flags};
+use crate::text::format::{format_number, pluralize, printable};
+use crate::text::styled::{Style, StyledText};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use whitewater_check::property::Property;
-use whitewater_scenario::plan::PROGRAM;
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// The result of one regression test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,7 +38,7 @@ pub struct Regression {
     pub name: String,
     /// The result.
     pub status: RegressionStatus,
-    /// Which run failed, which runs passed, or why it did not run.
+    /// A description of which run failed, which runs passed, or why the test did not run.
     pub evidence: String,
     /// The number of runs.
     pub runs: u64,
@@ -53,7 +53,7 @@ pub struct Regression {
 }
 
 impl Regression {
-    /// A result without any run.
+    /// Creates a result with no runs.
     #[must_use]
     pub fn new(name: &str, status: RegressionStatus, evidence: String) -> Self {
         let (runs, recorded, property, facts, file) = Default::default();
@@ -66,30 +66,31 @@ impl Regression {
         matches!(self.status, RegressionStatus::Failed | RegressionStatus::Nondeterministic)
     }
 
-    fn violated(&self) -> Option<Property> {
+    fn violated_property(&self) -> Option<Property> {
         self.property.as_ref()?.parse().ok()
     }
 
     /// The failure to report, unless it passed, was skipped or was inconclusive.
-    pub(crate) fn problem(&self, program: &str) -> Option<Kind> {
+    pub(crate) fn problem(&self, program: &str) -> Option<FailureItem> {
         let status = match self.status {
             RegressionStatus::Passed | RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
                 return None;
             }
             RegressionStatus::CannotRun => Status::Incomplete,
             RegressionStatus::Nondeterministic => Status::Nondeterministic,
-            RegressionStatus::Failed => self.violated().map_or(Status::Violated, Status::of_failure),
+            RegressionStatus::Failed => self.violated_property().map_or(Status::Violated, Status::of_failure),
         };
         let subcommand = match (status, &self.property) {
             (Status::Nondeterministic, _) => "run --twice",
             (_, Some(_)) => "replay",
             (_, None) => "run",
         };
-        let mut kind = Kind::new(status, self.title(), self.evidence.clone());
-        kind.facts.extend(self.violated().filter(|one| *one != Property::Progress).map(heading));
-        kind.facts.extend(self.facts.iter().cloned());
-        kind.replay = self.file.as_ref().map(|file| format!("{program} {subcommand} {}", quoted(file)));
-        Some(Kind { capsule: self.file.clone(), ..kind })
+        let mut item = FailureItem::new(status, self.title(), self.evidence.clone());
+        item.facts
+            .extend(self.violated_property().filter(|property| *property != Property::Progress).map(heading));
+        item.facts.extend(self.facts.iter().cloned());
+        item.replay = self.file.as_ref().map(|file| format!("{program} {subcommand} {}", quoted(file)));
+        Some(FailureItem { capsule: self.file.clone(), ..item })
     }
 
     pub(crate) fn title(&self) -> String {
@@ -114,7 +115,7 @@ pub struct Regressions {
     pub checksum: u32,
     /// The results, sorted by name.
     pub results: Vec<Regression>,
-    /// The start of the commands in the report.
+    /// The prefix of the commands that the report prints.
     #[serde(skip)]
     pub(crate) command: String,
 }
@@ -130,83 +131,84 @@ pub(super) struct RegressionCounts {
 }
 
 impl RegressionCounts {
-    pub(super) fn text(&self) -> String {
+    pub(super) fn render(&self) -> String {
         let mut text =
-            format!("{} passed, {} failed", counted(self.passed, "regression"), grouped(self.failed));
-        for (count, what) in [
+            format!("{} passed, {} failed", pluralize(self.passed, "regression"), format_number(self.failed));
+        for (count, label) in [
             (self.skipped, "skipped"),
             (self.inconclusive, "inconclusive"),
             (self.cannot_run, "could not run"),
         ] {
-            text.extend((count > 0).then(|| format!(", {} {what}", grouped(count))));
+            text.extend((count > 0).then(|| format!(", {} {label}", format_number(count))));
         }
         text
     }
 }
 
 impl Regressions {
-    /// No results yet, for the system with this name. `program` starts it, if it is external.
+    /// Creates an empty result set for the named system. `program` is the command that starts the
+    /// system, if it is external.
     #[must_use]
-    pub fn new(system: &str, program: Option<&str>, asked: &Asked) -> Self {
+    pub fn new(system: &str, program: Option<&str>, options: &CommandOptions) -> Self {
         Self {
             system: system.to_owned(),
-            program: program.filter(|_| system == PROGRAM).map(str::to_owned),
-            program_from_project: system == PROGRAM && asked.external().is_none(),
-            project_flags: asked.project_flags(),
-            bug: asked.overrides.bug.clone(),
+            program: program.filter(|_| system == EXTERNAL_SYSTEM).map(str::to_owned),
+            program_from_project: system == EXTERNAL_SYSTEM && options.external_program().is_none(),
+            project_flags: options.project_flags(),
+            bug: options.overrides.bug.clone(),
             only: false,
             total: 0,
             checksum: 0,
             results: Vec::new(),
-            command: asked.program.clone(),
+            command: options.program.clone(),
         }
     }
 
-    pub(crate) fn tested(&self) -> Tested {
+    pub(crate) fn tested_system(&self) -> SystemUnderTest {
         let system = self.program.as_ref().unwrap_or(&self.system).clone();
-        Tested { system, bug: self.bug.clone(), is_external: self.program.is_some() }
+        SystemUnderTest { system, bug: self.bug.clone(), is_external: self.program.is_some() }
     }
 
-    /// The form for a document, which names files without their folder.
-    pub(crate) fn stored(&self) -> Self {
+    /// Returns a copy for the JSON document, with file paths reduced to file names.
+    pub(crate) fn to_stored(&self) -> Self {
         self.clone().with_files(str::to_owned)
     }
 
-    /// The reverse of [`Self::stored`]. `place` gives the path for a file name.
-    pub(crate) fn restored(self, executable: &str, place: impl Fn(&str) -> String) -> Self {
-        let start = with_project_flags(executable, &self.project_flags);
-        let typed = self.program.as_ref().filter(|_| !self.program_from_project);
-        let command = typed.map(|program| with_external(&start, program));
-        Self { command: command.unwrap_or(start), ..self }.with_files(place)
+    /// The reverse of [`Self::to_stored`]. `resolve_path` gives the path for a file name.
+    pub(crate) fn restore(self, executable: &str, resolve_path: impl Fn(&str) -> String) -> Self {
+        let prefix = with_project_flags(executable, &self.project_flags);
+        let explicit_program = self.program.as_ref().filter(|_| !self.program_from_project);
+        let command = explicit_program.map(|program| with_external(&prefix, program));
+        Self { command: command.unwrap_or(prefix), ..self }.with_files(resolve_path)
     }
 
-    fn with_files(mut self, place: impl Fn(&str) -> String) -> Self {
-        for file in self.results.iter_mut().filter_map(|one| one.file.as_mut()) {
-            *file = place(&Path::new(file).file_name().unwrap_or_default().to_string_lossy());
+    fn with_files(mut self, resolve_path: impl Fn(&str) -> String) -> Self {
+        for file in self.results.iter_mut().filter_map(|test| test.file.as_mut()) {
+            *file = resolve_path(&Path::new(file).file_name().unwrap_or_default().to_string_lossy());
         }
         self
     }
 
-    /// The reason why these cannot be shards of one command, if there is one.
+    /// Returns why the two result sets cannot be shards of one command, or `None` if they can.
     pub(crate) fn conflict(&self, other: &Self) -> Option<String> {
-        if self.tested() != other.tested() {
+        if self.tested_system() != other.tested_system() {
             return Some("the systems differ".to_owned());
         }
-        let tests = |one: &Self| (one.only, one.total, one.checksum);
+        let tests = |set: &Self| (set.only, set.total, set.checksum);
         (tests(self) != tests(other)).then(|| "the regression tests differ".to_owned())
     }
 
     /// Adds the results of another shard.
-    pub(crate) fn merged(all: Option<Self>, other: Option<Self>) -> Option<Self> {
-        all.into_iter().chain(other).reduce(|mut all, other| {
-            all.results.extend(other.results);
-            all.results.sort_by(|a, b| a.name.cmp(&b.name));
-            all
+    pub(crate) fn merge(merged: Option<Self>, other: Option<Self>) -> Option<Self> {
+        merged.into_iter().chain(other).reduce(|mut merged, other| {
+            merged.results.extend(other.results);
+            merged.results.sort_by(|a, b| a.name.cmp(&b.name));
+            merged
         })
     }
 
     fn with_status(&self, status: RegressionStatus) -> impl Iterator<Item = &Regression> {
-        self.results.iter().filter(move |one| one.status == status)
+        self.results.iter().filter(move |test| test.status == status)
     }
 
     pub(super) fn counts(&self) -> RegressionCounts {
@@ -220,44 +222,45 @@ impl Regressions {
         }
     }
 
-    pub(super) fn problems(&self) -> impl Iterator<Item = Kind> {
-        self.results.iter().filter_map(|one| one.problem(&self.command))
+    pub(super) fn problems(&self) -> impl Iterator<Item = FailureItem> {
+        self.results.iter().filter_map(|test| test.problem(&self.command))
     }
 
-    /// Why these results are not enough for a pass. `is_whole` is false for a shard.
-    pub(super) fn shortfall(&self, is_whole: bool) -> Option<(Status, String)> {
+    /// Returns a status and message if too few regression tests ran to pass. `is_whole` is false for a
+    /// shard.
+    pub(super) fn incompleteness(&self, is_whole: bool) -> Option<(Status, String)> {
         if self.only && self.total == 0 {
             return Some((Status::NothingRan, "no regression tests are saved".to_owned()));
         }
         let missing = self.total.saturating_sub(self.results.len()) as u64;
         (is_whole && missing > 0)
-            .then(|| (Status::Incomplete, format!("{} did not run", counted(missing, "regression"))))
+            .then(|| (Status::Incomplete, format!("{} did not run", pluralize(missing, "regression"))))
     }
 
     pub(super) fn notes(&self) -> impl Iterator<Item = String> {
-        let note = |one: &Regression| format!("{}: {}", one.title(), one.evidence);
+        let note = |test: &Regression| format!("{}: {}", test.title(), test.evidence);
         let skipped =
-            self.with_status(RegressionStatus::Skipped).map(move |one| format!("skipped {}", note(one)));
+            self.with_status(RegressionStatus::Skipped).map(move |test| format!("skipped {}", note(test)));
         skipped.chain(self.with_status(RegressionStatus::Inconclusive).map(note))
     }
 
     /// One line for each test that passed.
-    pub(super) fn passes(&self, verbose: bool) -> Page {
-        let mut page = Page::new();
-        for one in self.with_status(RegressionStatus::Passed) {
-            let evidence = if verbose { one.evidence.clone() } else { counted(one.runs, "run") };
-            page.add(Style::Good, "PASS").plain(format!(" {}: {evidence}", one.title())).end_line();
+    pub(super) fn passed_lines(&self, verbose: bool) -> StyledText {
+        let mut output = StyledText::new();
+        for test in self.with_status(RegressionStatus::Passed) {
+            let evidence = if verbose { test.evidence.clone() } else { pluralize(test.runs, "run") };
+            output.add(Style::Good, "PASS").plain(format!(" {}: {evidence}", test.title())).end_line();
         }
-        page
+        output
     }
 
-    pub(super) fn failures(&self) -> impl Iterator<Item = (Severity, Page)> {
-        self.results.iter().filter_map(|one| {
-            let Kind { title, facts, replay: command, .. } = one.problem(&self.command)?;
-            let mut page = fail_line(&title, "");
-            facts.iter().flat_map(|fact| fact.lines()).for_each(|line| _ = page.append(detail(line)));
-            command.iter().for_each(|command| _ = page.append(replay(command)));
-            Some((one.violated().map_or(Severity::Expectation, Severity::of), page))
+    pub(super) fn failure_sections(&self) -> impl Iterator<Item = (Severity, StyledText)> {
+        self.results.iter().filter_map(|test| {
+            let FailureItem { title, facts, replay: command, .. } = test.problem(&self.command)?;
+            let mut output = fail_line(&title, "");
+            facts.iter().flat_map(|fact| fact.lines()).for_each(|line| _ = output.append(detail(line)));
+            command.iter().for_each(|command| _ = output.append(replay_line(command)));
+            Some((test.violated_property().map_or(Severity::Expectation, Severity::from_property), output))
         })
     }
 }

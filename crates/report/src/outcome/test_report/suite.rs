@@ -1,41 +1,42 @@
-//! What `whitewater test` adds to a report: what was tested, what was not, and whether that supports a pass.
+//! The coverage section of `whitewater test`: what was tested, what was not, and whether that is
+//! enough to pass.
 
 use crate::outcome::test_report::TestReport;
 use crate::sections::headline::Severity;
 use crate::sections::totals::sum;
 use crate::subject::Subject;
-use crate::text::format::{counted, grouped};
+use crate::text::format::{format_number, pluralize};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use whitewater_campaign::group::Group;
+use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::internal::exercised::Check;
 use whitewater_check::markers::Marker;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
-use whitewater_sim::administered::Orders;
+use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::ExpectationKind;
 
 /// The scenario whose clients only read.
-const READS: &str = "suite/reads";
+const READS_SCENARIO: &str = "suite/reads";
 
-/// How `whitewater test` chose its runs.
+/// The settings of a `whitewater test` run: profile, step budget, first seed and coverage gaps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suite {
     profile: String,
     budget: u64,
     /// A decimal string, like every seed in JSON.
     first_seed: String,
-    not_tested: Vec<Gap>,
+    not_tested: Vec<CoverageGap>,
     /// Whether `--only` left scenarios out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     filtered: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Gap {
+struct CoverageGap {
     what: String,
     remedy: String,
 }
@@ -56,19 +57,26 @@ impl Suite {
         self.filtered
     }
 
-    /// Records something that is not tested, and how to get it tested.
-    pub fn omit(&mut self, what: impl Into<String>, remedy: impl Into<String>) {
-        self.not_tested.push(Gap { what: what.into(), remedy: remedy.into() });
+    /// Records a coverage gap: what is not tested, and how to get it tested.
+    pub fn omit(&mut self, feature: impl Into<String>, remedy: impl Into<String>) {
+        self.not_tested.push(CoverageGap { what: feature.into(), remedy: remedy.into() });
     }
 
-    /// The positions of the groups that a suite explains: the shortest run of each property, worst first.
+    /// Returns the indexes of the failure groups to explain: the shortest run for each property, worst
+    /// first.
     #[must_use]
-    pub fn examples(groups: &[Group]) -> Vec<usize> {
-        let mut ranked: Vec<_> = groups.iter().zip(0..).filter(|one| !one.0.is_unmet_expectation()).collect();
+    pub fn example_indexes(groups: &[FailureGroup]) -> Vec<usize> {
+        let mut ranked: Vec<_> =
+            groups.iter().zip(0..).filter(|pair| !pair.0.is_unmet_expectation()).collect();
+        ranked.sort_by_key(|(group, _)| {
+            (Reverse(Severity::from_property(group.property)), group.step, &group.scenario, group.seed)
+        });
+        let mut properties = BTreeSet::new();
         ranked
-            .sort_by_key(|(one, _)| (Reverse(Severity::of(one.property)), one.step, &one.scenario, one.seed));
-        let mut seen = BTreeSet::new();
-        ranked.into_iter().filter(|(one, _)| seen.insert(one.property)).map(|(_, place)| place).collect()
+            .into_iter()
+            .filter(|(group, _)| properties.insert(group.property))
+            .map(|(_, index)| index)
+            .collect()
     }
 
     /// The lowest and highest value of each option that these scenarios give to their system.
@@ -76,9 +84,9 @@ impl Suite {
     pub fn options<'a>(subjects: impl Iterator<Item = &'a Subject>) -> BTreeMap<String, (u64, u64)> {
         let mut ranges = BTreeMap::new();
         for subject in subjects {
-            for choice in subject.scenario.choices() {
+            for choice in subject.scenario.system_configs() {
                 let other = subject.asked.overrides.system.as_ref().filter(|name| **name != choice.name);
-                for (name, value) in other.map(|name| choice.moved_to(name)).unwrap_or(choice).options {
+                for (name, value) in other.map(|name| choice.for_system(name)).unwrap_or(choice).options {
                     let name = name.rsplit('.').next().unwrap_or_default().to_owned();
                     let (min, max) = ranges.entry(name).or_insert((value, value));
                     (*min, *max) = (value.min(*min), value.max(*max));
@@ -98,7 +106,7 @@ pub trait SuiteExt {
 impl SuiteExt for Suite {
     fn filter(&mut self, scenarios: u64) {
         self.filtered = true;
-        self.omit(counted(scenarios, "other scenario"), "run without --only");
+        self.omit(pluralize(scenarios, "other scenario"), "run without --only");
     }
 }
 
@@ -108,26 +116,26 @@ impl TestReport {
     pub fn set_suite(&mut self, suite: Suite) {
         self.suite = Some(suite);
         for Summary { expectations, bounds, .. } in &mut self.record.summaries {
-            for ((place, _), counts) in expectations {
-                counts.over_seeds &= bounds.contains_key(place);
+            for ((index, _), counts) in expectations {
+                counts.over_seeds &= bounds.contains_key(index);
             }
         }
     }
 
     /// After a merge, drops the explanations that a suite on a single machine would not have.
     pub(crate) fn keep_suite_examples(&mut self) {
-        let examples = Suite::examples(&self.record.groups);
-        for (place, group) in self.record.groups.iter_mut().enumerate() {
-            if self.suite.is_some() && !examples.contains(&place) && group.shrunk.is_none() {
+        let examples = Suite::example_indexes(&self.record.groups);
+        for (index, group) in self.record.groups.iter_mut().enumerate() {
+            if self.suite.is_some() && !examples.contains(&index) && group.shrunk.is_none() {
                 group.story.lines.clear();
             }
         }
     }
 
-    /// Why a whole suite without failures proves too little to pass.
-    pub(super) fn missing_evidence(&self) -> Option<String> {
+    /// Returns why an unsharded suite without failures is too vacuous to pass, or `None` if it is not.
+    pub(super) fn vacuous_reason(&self) -> Option<String> {
         let summaries = &self.record.summaries;
-        let has_failed = summaries.iter().any(|one| one.violated > 0 || one.unmet > 0);
+        let has_failed = summaries.iter().any(|summary| summary.violated > 0 || summary.unmet > 0);
         self.suite.as_ref().filter(|_| self.scope == Shard::WHOLE && !has_failed)?;
         let totals = sum(summaries);
         if totals.runs > 0 && self.ended_by_known_failures().map(|(_, runs)| runs).sum::<u64>() >= totals.runs
@@ -141,38 +149,39 @@ impl TestReport {
             subject.scenario.plan(subject.seeds.first()).settles
                 && summary.totals.runs > summary.totals.impossible + summary.totals.stalled
         };
-        // A run that a known failure ended is neither stalled nor excused, but it did not recover either.
-        if !self.ran().any(recovered) || self.never_ran(Check::Recovery) {
+        // A run ended by a known failure counts as neither stalled nor skipped, yet it did not recover.
+        if !self.scenarios_run().any(recovered) || self.never_ran(Check::Recovery) {
             return Some("no run passed the liveness check".to_owned());
         }
-        let (subject, summary) = self.ran().find(|(subject, _)| subject.file == READS)?;
+        let (subject, summary) = self.scenarios_run().find(|(subject, _)| subject.file == READS_SCENARIO)?;
         // The scenario's single write rounds down to a throughput of 0.
-        let best = summary.measures.get(&Measure::Throughput).and_then(Histogram::greatest).unwrap_or(0);
-        let command = subject.again(subject.seeds.first());
-        (best == 0).then(|| format!("reads do not complete, even without faults: {command}"))
+        let max_throughput = summary.measures.get(&Measure::Throughput).and_then(Histogram::max).unwrap_or(0);
+        let command = subject.reproduce_command(subject.seeds.first());
+        (max_throughput == 0).then(|| format!("reads do not complete, even without faults: {command}"))
     }
 
     /// The closing lines of a suite, each with its label.
-    pub(super) fn coverage(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn coverage_lines(&self) -> Vec<(&'static str, String)> {
         let Some(suite) = &self.suite else { return Vec::new() };
-        let mut lines = vec![("tested", self.extent(suite))];
-        let mut list = |label, before: &str, items: Vec<String>, after: &str| {
-            lines
-                .extend((!items.is_empty()).then(|| (label, format!("{before}{}{after}", items.join(", ")))));
+        let mut lines = vec![("tested", self.describe_totals(suite))];
+        let mut add_line = |label, prefix: &str, items: Vec<String>, suffix: &str| {
+            lines.extend(
+                (!items.is_empty()).then(|| (label, format!("{prefix}{}{suffix}", items.join(", ")))),
+            );
         };
         let range = |(name, (min, max))| match min == max {
             true => format!("{name}={min}"),
             false => format!("{name}={min}..{max}"),
         };
-        list("tested", "", self.checked_features(), "");
-        let mut options = Suite::options(self.ran().map(|(subject, _)| subject));
+        add_line("tested", "", self.checked_features(), "");
+        let mut options = Suite::options(self.scenarios_run().map(|(subject, _)| subject));
         self.unchecked_features()
             .filter_map(|feature| feature.option)
             .for_each(|name| _ = options.remove(name));
-        list("tested", "options drawn from ", options.into_iter().map(range).collect(), "");
+        add_line("tested", "options drawn from ", options.into_iter().map(range).collect(), "");
         if self.is_whole_suite() {
-            list("not reached", "", self.not_reached(), "");
-            lines.extend(self.unchecked().into_iter().map(|line| ("not tested", line)));
+            add_line("not reached", "", self.not_reached(), "");
+            lines.extend(self.unchecked_notes().into_iter().map(|line| ("not tested", line)));
         }
         lines.extend(
             suite.not_tested.iter().map(|gap| ("not tested", format!("{}; {}", gap.what, gap.remedy))),
@@ -180,25 +189,31 @@ impl TestReport {
         lines
     }
 
-    pub(super) fn ran(&self) -> impl Iterator<Item = (&Subject, &Summary)> {
+    pub(super) fn scenarios_run(&self) -> impl Iterator<Item = (&Subject, &Summary)> {
         self.record.results().into_iter().filter(|(_, summary)| summary.totals.runs > 0)
     }
 
-    fn extent(&self, suite: &Suite) -> String {
+    fn describe_totals(&self, suite: &Suite) -> String {
         let totals = sum(&self.record.summaries);
-        let own = self.ran().filter(|(subject, _)| !subject.scenario.name().starts_with("suite-")).count();
-        let own =
-            if own == 0 { String::new() } else { format!(" ({} from the project)", grouped(own as u64)) };
+        let project_count = self
+            .scenarios_run()
+            .filter(|(subject, _)| !subject.scenario.name().starts_with("suite-"))
+            .count();
+        let project_count = if project_count == 0 {
+            String::new()
+        } else {
+            format!(" ({} from the project)", format_number(project_count as u64))
+        };
         let seed = match suite.first_seed.as_str() {
             "1" => String::new(),
             seed => format!(", --first-seed {seed}"),
         };
         format!(
-            "{}{own}, {}, {}, {} (profile {}{seed})",
-            counted(self.ran().count() as u64, "scenario"),
-            counted(totals.steps, "step"),
-            counted(totals.faults, "fault"),
-            counted(totals.commits, "client command"),
+            "{}{project_count}, {}, {}, {} (profile {}{seed})",
+            pluralize(self.scenarios_run().count() as u64, "scenario"),
+            pluralize(totals.steps, "step"),
+            pluralize(totals.faults, "fault"),
+            pluralize(totals.commits, "client command"),
             suite.profile,
         )
     }
@@ -206,21 +221,21 @@ impl TestReport {
     /// The coverage markers, administrative requests and `sometimes` goals that no run reached.
     fn not_reached(&self) -> Vec<String> {
         let markers = sum(&self.record.summaries).markers;
-        let missed = Marker::ALL.into_iter().filter(|marker| markers.count(*marker) == 0);
-        let mut goals: Vec<String> = missed.map(|marker| marker.name().to_owned()).collect();
-        let mut orders = Orders::default();
-        self.ran().for_each(|(_, summary)| orders.merge(&summary.orders));
-        for (what, counts) in
-            [("leadership transfer", orders.transfers), ("membership change", orders.changes)]
+        let unreached = Marker::ALL.into_iter().filter(|marker| markers.count(*marker) == 0);
+        let mut goals: Vec<String> = unreached.map(|marker| marker.name().to_owned()).collect();
+        let mut requests = AdminCounts::default();
+        self.scenarios_run().for_each(|(_, summary)| requests.merge(&summary.orders));
+        for (label, counts) in
+            [("leadership transfer", requests.transfers), ("membership change", requests.changes)]
         {
-            goals.extend((counts.asked > 0 && counts.done == 0).then(|| format!("a completed {what}")));
+            goals.extend((counts.asked > 0 && counts.done == 0).then(|| format!("a completed {label}")));
         }
-        for (subject, summary) in self.ran() {
+        for (subject, summary) in self.scenarios_run() {
             let unmet = summary.expectations.iter().filter(|(_, counts)| counts.met == 0);
-            let unmet = unmet.map(|((_, what), _)| what).filter(|what| {
-                matches!(ExpectationKind::of(what), ExpectationKind::Condition(Quantifier::Sometimes, _))
+            let unmet = unmet.map(|((_, goal), _)| goal).filter(|goal| {
+                matches!(ExpectationKind::of(goal), ExpectationKind::Condition(Quantifier::Sometimes, _))
             });
-            goals.extend(unmet.map(|what| format!("`{what}` in {}", subject.name)));
+            goals.extend(unmet.map(|goal| format!("`{goal}` in {}", subject.name)));
         }
         goals
     }

@@ -1,8 +1,8 @@
-//! The acts that change the members of the cluster: from a file to a plan, and back.
+//! Membership change actions in a scenario file, and their conversion to and from a plan.
 
-use crate::file::target::{Aim, Nodes};
+use crate::file::target::{Nodes, TargetSpec};
 use crate::file::to_json::{nodes, object, target};
-use crate::model::plan::{self, Change, Order, Target};
+use crate::model::plan::{self, AdminRequest, MembershipChange, Target};
 use crate::syntax::json::Json;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -10,105 +10,118 @@ use serde::Deserialize;
 /// The arguments of `add`.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node`")]
-pub(crate) struct Add {
+#[schemars(rename = "Add")]
+pub(crate) struct AddArgs {
     /// The nodes to add.
-    pub(crate) node: Aim,
+    pub(crate) node: TargetSpec,
     /// Add the nodes as learners, which replicate the log but do not vote.
     #[serde(default)]
     pub(crate) learner: bool,
     /// Send the request once, to this node. If omitted, it goes to the leader and is retried until the change
     /// commits.
-    pub(crate) ask: Option<Aim>,
+    pub(crate) ask: Option<TargetSpec>,
 }
 
 /// The arguments of `remove`.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node`")]
-pub(crate) struct Remove {
+#[schemars(rename = "Remove")]
+pub(crate) struct RemoveArgs {
     /// The nodes to remove.
-    pub(crate) node: Aim,
+    pub(crate) node: TargetSpec,
     /// Send the request once, to this node. If omitted, it goes to the leader and is retried until the change
     /// commits.
-    pub(crate) ask: Option<Aim>,
+    pub(crate) ask: Option<TargetSpec>,
 }
 
 /// The arguments of `replace`.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node` and `with`")]
-pub(crate) struct Replace {
+#[schemars(rename = "Replace")]
+pub(crate) struct ReplaceArgs {
     /// The nodes to remove.
-    pub(crate) node: Aim,
+    pub(crate) node: TargetSpec,
     /// The nodes to add as voters.
-    pub(crate) with: Aim,
+    pub(crate) with: TargetSpec,
     /// Send the request once, to this node. If omitted, it goes to the leader and is retried until the change
     /// commits.
-    pub(crate) ask: Option<Aim>,
+    pub(crate) ask: Option<TargetSpec>,
 }
 
 /// The arguments of `members`: the complete new configuration.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `voters`")]
-pub(crate) struct Members {
+#[schemars(rename = "Members")]
+pub(crate) struct MembersArgs {
     /// The voters.
     pub(crate) voters: Nodes,
     /// The learners. Default: none.
     pub(crate) learners: Option<Nodes>,
     /// Send the request once, to this node. If omitted, it goes to the leader and is retried until the change
     /// commits.
-    pub(crate) ask: Option<Aim>,
+    pub(crate) ask: Option<TargetSpec>,
 }
 
-/// What an administrator wants, and whom he asks.
+/// A membership change and the node that receives it (`None` means the leader).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wanted(pub(crate) Change, pub(crate) Option<Aim>);
+pub(crate) struct ChangeRequest(pub(crate) MembershipChange, pub(crate) Option<TargetSpec>);
 
-impl Wanted {
-    pub(crate) fn act(self) -> plan::Act {
-        plan::Act::Administer(self.1.map_or(Target::Leader, |aim| aim.0), Order::Members(self.0))
+impl ChangeRequest {
+    pub(crate) fn into_action(self) -> plan::Action {
+        plan::Action::Administer(self.1.map_or(Target::Leader, |spec| spec.0), AdminRequest::Members(self.0))
     }
 }
 
-impl Add {
-    pub(crate) fn wanted(self) -> Wanted {
-        let change = if self.learner { Change::Learn(self.node.0) } else { Change::Add(self.node.0) };
-        Wanted(change, self.ask)
+impl AddArgs {
+    pub(crate) fn change_request(self) -> ChangeRequest {
+        let change = if self.learner {
+            MembershipChange::Learn(self.node.0)
+        } else {
+            MembershipChange::Add(self.node.0)
+        };
+        ChangeRequest(change, self.ask)
     }
 }
 
-impl Remove {
-    pub(crate) fn wanted(self) -> Wanted {
-        Wanted(Change::Remove(self.node.0), self.ask)
+impl RemoveArgs {
+    pub(crate) fn change_request(self) -> ChangeRequest {
+        ChangeRequest(MembershipChange::Remove(self.node.0), self.ask)
     }
 }
 
-impl Replace {
-    pub(crate) fn wanted(self) -> Wanted {
-        Wanted(Change::Replace(self.node.0, self.with.0), self.ask)
+impl ReplaceArgs {
+    pub(crate) fn change_request(self) -> ChangeRequest {
+        ChangeRequest(MembershipChange::Replace(self.node.0, self.with.0), self.ask)
     }
 }
 
-impl Members {
-    pub(crate) fn wanted(self) -> Wanted {
-        Wanted(Change::Set(self.voters.0, self.learners.map_or(0, |nodes| nodes.0)), self.ask)
+impl MembersArgs {
+    pub(crate) fn change_request(self) -> ChangeRequest {
+        ChangeRequest(
+            MembershipChange::Set(self.voters.0, self.learners.map_or(0, |nodes| nodes.0)),
+            self.ask,
+        )
     }
 }
 
-/// The act that asks `whom` for a change.
-pub(crate) fn written(whom: Target, change: &Change) -> Json {
+/// Serializes a membership change that is sent to `recipient`.
+pub(crate) fn change_to_json(recipient: Target, change: &MembershipChange) -> Json {
     let (name, mut fields) = match *change {
-        Change::Add(node) => ("add", object([("node", target(node))])),
-        Change::Learn(node) => {
+        MembershipChange::Add(node) => ("add", object([("node", target(node))])),
+        MembershipChange::Learn(node) => {
             ("add", object([("node", target(node)), ("learner", Json::Leaf("true".to_owned()))]))
         }
-        Change::Remove(node) => ("remove", object([("node", target(node))])),
-        Change::Replace(node, with) => ("replace", object([("node", target(node)), ("with", target(with))])),
-        Change::Set(voters, 0) => ("members", object([("voters", nodes(voters))])),
-        Change::Set(voters, learners) => {
+        MembershipChange::Remove(node) => ("remove", object([("node", target(node))])),
+        MembershipChange::Replace(node, replacement) => {
+            ("replace", object([("node", target(node)), ("with", target(replacement))]))
+        }
+        MembershipChange::Set(voters, 0) => ("members", object([("voters", nodes(voters))])),
+        MembershipChange::Set(voters, learners) => {
             ("members", object([("voters", nodes(voters)), ("learners", nodes(learners))]))
         }
     };
-    if whom != Target::Leader {
-        fields.push("ask", target(whom));
+    if recipient != Target::Leader {
+        fields.push("ask", target(recipient));
     }
     object([(name, fields)])
 }

@@ -1,13 +1,14 @@
 //! The parts of a scenario for which a plan has no field: IDs of timeline entries, and conditions that a
 //! `Predicate` cannot represent. They are attached to actions, so they stay with them when a plan is edited.
 
-use crate::model::action::{Act, Order, Target};
+use crate::model::action::{Action, AdminRequest, Target};
 use crate::predicate::Condition;
 
-/// An action with its annotations. [`Act::bare`] gives the action, and methods of the plan give the rest.
+/// An action with annotations. Use [`Action::unannotated`] for the action and the plan's methods for the
+/// rest.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Annotated {
-    pub(crate) act: Act,
+    pub(crate) action: Action,
     /// The name by which conditions refer to the action.
     pub(crate) id: Option<String>,
     /// Replaces the predicate that the timeline entry or the `chaos` entry waits for.
@@ -44,27 +45,35 @@ impl Quantifier {
 }
 
 impl Annotated {
-    /// The action for a plan. It is wrapped only if it has an annotation.
-    pub(crate) fn into_act(self) -> Act {
+    /// Converts to a plan's action, which is wrapped only if it has an annotation.
+    pub(crate) fn into_action(self) -> Action {
         if self.id.is_none() && self.when.is_none() && self.expect.is_none() {
-            return self.act;
+            return self.action;
         }
-        Act::Administer(Target::All, Order::Annotated(Box::new(self)))
+        Action::Administer(Target::All, AdminRequest::Annotated(Box::new(self)))
     }
 }
 
-impl Act {
+impl Action {
     /// The action without its annotations. Match on this to find out what an action of a plan does.
     #[must_use]
-    pub fn bare(&self) -> &Self {
-        self.annotated().map_or(self, |annotated| &annotated.act)
+    pub fn unannotated(&self) -> &Self {
+        self.annotated().map_or(self, |annotated| &annotated.action)
     }
 
     pub(crate) fn annotated(&self) -> Option<&Annotated> {
-        if let Self::Administer(_, Order::Annotated(annotated)) = self { Some(annotated) } else { None }
+        if let Self::Administer(_, AdminRequest::Annotated(annotated)) = self {
+            Some(annotated)
+        } else {
+            None
+        }
     }
 
     pub(crate) fn annotated_mut(&mut self) -> Option<&mut Annotated> {
-        if let Self::Administer(_, Order::Annotated(annotated)) = self { Some(annotated) } else { None }
+        if let Self::Administer(_, AdminRequest::Annotated(annotated)) = self {
+            Some(annotated)
+        } else {
+            None
+        }
     }
 }

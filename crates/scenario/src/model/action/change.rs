@@ -1,83 +1,89 @@
-//! Changes of the members of a cluster (§6), as an administrator wants them.
+//! Membership changes (§6) that an admin request can ask for.
 
-use crate::model::action::{Target, aimed};
-use crate::text::names;
+use crate::model::action::{Target, describe_target};
+use crate::text::node_names;
 use whitewater_check::membership::Membership;
 
-/// Who is to belong to the cluster.
+/// A requested change to the cluster's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Change {
-    /// These nodes vote from now on.
+pub enum MembershipChange {
+    /// Add these nodes as voters.
     Add(Target),
-    /// These nodes receive the log from now on, and do not vote.
+    /// Add these nodes as learners, which replicate the log but do not vote.
     Learn(Target),
-    /// These nodes no longer belong to the cluster.
+    /// Remove these nodes from the configuration.
     Remove(Target),
-    /// The first nodes leave, and the second ones vote in their place.
+    /// Remove the first target and add the second as voters.
     Replace(Target, Target),
-    /// Exactly these voters and learners, as bits.
+    /// Set the configuration to exactly these voters and learners, as bitmasks.
     Set(u64, u64),
 }
 
-impl Change {
-    /// The nodes that the change names or describes: those that leave or change their part, and those that take a place.
+impl MembershipChange {
+    /// The targets that the change removes, adds, promotes or demotes.
     #[must_use]
     pub fn targets(&self) -> Vec<Target> {
         match *self {
             Self::Add(target) | Self::Learn(target) | Self::Remove(target) => vec![target],
-            Self::Replace(out, into) => vec![out, into],
+            Self::Replace(removed, added) => vec![removed, added],
             Self::Set(voters, learners) => vec![Target::Nodes(voters | learners)],
         }
     }
 
-    /// The same change with other targets. `to` returns `None` if a target is gone; then so is the change.
+    /// Maps each target through `remap`. Returns `None` if `remap` drops a target that the change needs.
     #[must_use]
-    pub fn aimed_at(&self, to: impl Fn(Target) -> Option<Target>) -> Option<Self> {
-        let set = |nodes: u64| match to(Target::Nodes(nodes)) {
+    pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
+        let remap_set = |nodes: u64| match remap(Target::Nodes(nodes)) {
             Some(Target::Nodes(nodes)) => nodes,
             _ => 0,
         };
         Some(match *self {
-            Self::Add(target) => Self::Add(to(target)?),
-            Self::Learn(target) => Self::Learn(to(target)?),
-            Self::Remove(target) => Self::Remove(to(target)?),
-            Self::Replace(out, into) => Self::Replace(to(out)?, to(into)?),
+            Self::Add(target) => Self::Add(remap(target)?),
+            Self::Learn(target) => Self::Learn(remap(target)?),
+            Self::Remove(target) => Self::Remove(remap(target)?),
+            Self::Replace(removed, added) => Self::Replace(remap(removed)?, remap(added)?),
             Self::Set(voters, learners) => {
-                Self::Set(Some(set(voters)).filter(|set| *set != 0)?, set(learners))
+                Self::Set(Some(remap_set(voters)).filter(|mask| *mask != 0)?, remap_set(learners))
             }
         })
     }
 
-    /// The members after this change, if they are these before it. Only named nodes count.
+    /// Returns the configuration after applying the change to `current`. Role targets are ignored.
     #[must_use]
-    pub fn of(&self, now: Membership) -> Membership {
-        let named = |target: Target| if let Target::Nodes(nodes) = target { nodes } else { 0 };
-        let (out, voters, learners) = match *self {
-            Self::Add(target) => (0, named(target), 0),
-            Self::Learn(target) => (0, 0, named(target)),
-            Self::Remove(target) => (named(target), 0, 0),
-            Self::Replace(out, into) => (named(out), named(into), 0),
+    pub fn apply_to(&self, current: Membership) -> Membership {
+        let named_nodes = |target: Target| if let Target::Nodes(nodes) = target { nodes } else { 0 };
+        let (removed, voters, learners) = match *self {
+            Self::Add(target) => (0, named_nodes(target), 0),
+            Self::Learn(target) => (0, 0, named_nodes(target)),
+            Self::Remove(target) => (named_nodes(target), 0, 0),
+            Self::Replace(removed, added) => (named_nodes(removed), named_nodes(added), 0),
             Self::Set(voters, learners) => (u64::MAX, voters, learners),
         };
         Membership {
-            voters: now.voters & !out & !learners | voters,
+            voters: current.voters & !removed & !learners | voters,
             outgoing: 0,
-            learners: now.learners & !out & !voters | learners,
+            learners: current.learners & !removed & !voters | learners,
         }
     }
 
-    /// The change as part of a sentence: `add n4`.
+    /// Describes the change as a verb phrase, such as `add n4`.
     pub(crate) fn describe(&self) -> String {
-        let whom = |target: &Target| aimed(*target, 0);
-        let set = |nodes: &u64| format!("{{{}}}", names(*nodes).replace(' ', ", "));
+        let describe = |target: &Target| describe_target(*target, 0);
+        let format_set = |nodes: &u64| format!("{{{}}}", node_names(*nodes).replace(' ', ", "));
         match self {
-            Self::Add(target) => format!("add {}", whom(target)),
-            Self::Learn(target) => format!("add {} as a learner", whom(target)),
-            Self::Remove(target) => format!("remove {}", whom(target)),
-            Self::Replace(out, into) => format!("replace {} with {}", whom(out), whom(into)),
-            Self::Set(voters, 0) => format!("change the configuration to voters {}", set(voters)),
+            Self::Add(target) => format!("add {}", describe(target)),
+            Self::Learn(target) => format!("add {} as a learner", describe(target)),
+            Self::Remove(target) => format!("remove {}", describe(target)),
+            Self::Replace(removed, added) => {
+                format!("replace {} with {}", describe(removed), describe(added))
+            }
+            Self::Set(voters, 0) => format!("change the configuration to voters {}", format_set(voters)),
             Self::Set(voters, learners) => {
-                format!("change the configuration to voters {}, learners {}", set(voters), set(learners))
+                format!(
+                    "change the configuration to voters {}, learners {}",
+                    format_set(voters),
+                    format_set(learners)
+                )
             }
         }
     }
@@ -88,17 +94,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_moves_nodes_between_the_voters_and_the_learners() {
-        let now = Membership { voters: 0b00111, outgoing: 0, learners: 0b01000 };
-        let nodes = |set| Target::Nodes(set);
+    fn apply_to_updates_voters_and_learners() {
+        let current = Membership { voters: 0b00111, outgoing: 0, learners: 0b01000 };
+        let nodes = |mask| Target::Nodes(mask);
         for (change, voters, learners) in [
-            (Change::Add(nodes(0b11000)), 0b11111, 0),
-            (Change::Learn(nodes(0b00001)), 0b00110, 0b01001),
-            (Change::Remove(nodes(0b01001)), 0b00110, 0),
-            (Change::Replace(nodes(0b00001), nodes(0b10000)), 0b10110, 0b01000),
-            (Change::Set(0b00001, 0b00010), 0b00001, 0b00010),
+            (MembershipChange::Add(nodes(0b11000)), 0b11111, 0),
+            (MembershipChange::Learn(nodes(0b00001)), 0b00110, 0b01001),
+            (MembershipChange::Remove(nodes(0b01001)), 0b00110, 0),
+            (MembershipChange::Replace(nodes(0b00001), nodes(0b10000)), 0b10110, 0b01000),
+            (MembershipChange::Set(0b00001, 0b00010), 0b00001, 0b00010),
         ] {
-            assert_eq!(change.of(now), Membership { voters, outgoing: 0, learners }, "{change:?}");
+            assert_eq!(change.apply_to(current), Membership { voters, outgoing: 0, learners }, "{change:?}");
         }
     }
 }

@@ -1,6 +1,7 @@
-//! Acts: what can be done to the cluster, and what can be said of an act by itself.
+//! Actions: the faults, repairs and requests that can be applied to the cluster.
 //!
-//! [`Act::facts`] and [`Act::describe`] have a row for every act. Everything else reads these rows.
+//! [`Action::info`] and [`Action::describe`] have one match arm per action. The other queries are
+//! derived from them.
 
 mod annotated;
 mod change;
@@ -8,98 +9,100 @@ mod straggle;
 mod traffic;
 
 pub use annotated::{Annotated, Quantifier};
-pub use change::Change;
+pub use change::MembershipChange;
 pub use straggle::{Endpoint, Straggle};
-pub use traffic::{Messages, Nth, Traffic};
+pub use traffic::{MessageSelector, Nth, TrafficAction};
 
-use crate::model::action::traffic::interference;
-use crate::text::{names, rate, span};
+use crate::model::action::traffic::describe_interference;
+use crate::text::{format_duration, format_rate, node_names};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
 use whitewater_check::types::{Nanos, NodeId, Term};
 
-/// Something that is done to the cluster. A fault is data, and only the world applies it.
+/// A fault, repair or request. Actions are plain data; the simulator applies them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Act {
-    /// Machines lose power: memory and unsynced records are lost.
+pub enum Action {
+    /// Nodes lose power, along with their memory and unsynced writes.
     Crash(Target),
-    /// The process crashes in its next step, after this many of its effects, or at the end of the step if it has fewer.
+    /// The process crashes in its next step after this many effects, or at the end of the step if it
+    /// has fewer.
     CrashAfterEffects(Target, u32),
-    /// Crashed nodes start again with what their disks hold.
+    /// Crashed nodes restart from their persisted state.
     Restart(Target),
-    /// Processes stop, and their inboxes fill up.
+    /// Processes pause, and incoming messages queue up.
     Pause(Target),
-    /// Paused processes continue.
+    /// Paused processes resume.
     Resume(Target),
-    /// Each of these nodes is cut off from all others.
+    /// Each of these nodes is disconnected from all others.
     Isolate(Target, Direction),
-    /// Only nodes of one group reach each other. Nodes that no group names form one more group.
+    /// Partitions the network into these groups. Unlisted nodes form one more group.
     Partition(Vec<u64>),
     /// Two halves of the cluster are connected only through one node.
     Bridge(Target),
     /// Each node reaches a majority, and no two nodes reach the same one.
     Ring,
-    /// All cuts end.
+    /// Heals all network partitions.
     Heal,
-    /// Messages of these nodes in this direction are held on their way until the act ends.
+    /// Messages of these nodes in this direction are held in flight until the action ends.
     Clog(Target, Direction),
-    /// Random nodes among these are clogged one after the other and released in another order.
+    /// Clogs random nodes among these one by one, then unclogs them in a different order.
     Swizzle(Target),
-    /// These nodes are cut off and connected again, each time for this long.
+    /// Alternately isolates and reconnects these nodes, for this duration each.
     Flap(Target, Nanos),
-    /// Disks stall: no sync finishes.
+    /// Disks stall: fsync does not return.
     StallDisk(Target),
     /// Disks fail: writes and syncs return errors.
     FailDisk(Target),
     /// Disks are full: writes return errors, but earlier writes can still be synced.
     FillDisk(Target),
-    /// Synced records on these disks are damaged. The next start detects it, and the node stays down.
+    /// Corrupts durable records. The node detects this at its next restart and stays down.
     Damage(Target),
-    /// Disks are emptied, and the processes crash. Raft does not promise to survive this.
+    /// Erases the disks and crashes the nodes. This is outside Raft's fault model.
     Wipe(Target),
     /// Clocks run at this rate, in parts per million of virtual time.
     Drift(Target, u32),
-    /// Clocks are set ahead by this much.
+    /// Clocks jump forward by this duration.
     Jump(Target, Nanos),
-    /// Election timers fire now, whenever they were due.
+    /// Election timers fire immediately, regardless of their deadlines.
     Timeout(Target),
     /// Matching messages that are sent from now on are dropped, held, delayed or duplicated.
-    Intercept(MessagePick, Interference),
-    /// All held messages continue, and no act holds messages any more.
+    Intercept(MessageFilter, Interference),
+    /// Releases all held messages and ends every `hold` action.
     Release,
     /// A client sends this many writes to each of these nodes, all at once.
     Request(Target, u32),
-    /// The client with this number sends a request to these nodes. It sends nothing by itself.
-    Ask(Target, u32, Ask),
-    /// Nothing happens. The act only has a note.
+    /// A client request: the scripted client with this ID sends it to these nodes. A scripted client
+    /// never sends requests on its own.
+    Ask(Target, u32, ScriptedRequest),
+    /// A no-op, for timeline entries that only carry a note.
     Nothing,
-    /// An administrator asks these nodes for something.
-    Administer(Target, Order),
-    /// Something is done to the traffic between nodes, by role or by chance.
-    Traffic(Traffic),
+    /// Sends an admin request to these nodes.
+    Administer(Target, AdminRequest),
+    /// A network action whose targets are resolved by role or at random when it runs.
+    Traffic(TrafficAction),
 }
 
-/// What an administrator asks a node for in an [`Act::Administer`].
+/// The admin request of an [`Action::Administer`].
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Order {
-    /// Hand leadership over to this node (thesis §3.10). Of several nodes, one is drawn.
+pub enum AdminRequest {
+    /// Transfer leadership to this node (thesis §3.10). If several match, one is chosen at random.
     Transfer(Target),
-    /// Change the members of the cluster (§6). The leader is asked until this is done; another node is asked once.
-    Members(Change),
+    /// A membership change (§6). It is retried on the leader until done, or sent once to another node.
+    Members(MembershipChange),
     /// Take a snapshot now (§7).
     Snapshot,
     /// Replace the disk of the node: remove it from the cluster, wipe it, and add it again.
     ReplaceDisk,
     /// Restart a removed node with a new disk, if that is safe now: the middle step of `ReplaceDisk`.
     SwapDisk,
-    /// Do another action, which has its own target, under an ID or a general condition.
+    /// Wraps another action, which has its own target, with an ID or a general condition.
     Annotated(Box<Annotated>),
 }
 
-/// What the client of an [`Act::Ask`] asks for.
+/// The request that a scripted client sends in an [`Action::Ask`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Ask {
+pub enum ScriptedRequest {
     /// Read a key.
     Get(u32),
     /// Store a new value under a key.
@@ -108,14 +111,14 @@ pub enum Ask {
     Append(u32),
     /// Store a new value under a key if the key still has the value that the client saw last.
     CompareAndSet(u32),
-    /// Repeat the last request, with the same number.
+    /// Retry the last request with the same sequence number.
     Again,
 }
 
-impl Ask {
-    /// The request for this operation.
+impl ScriptedRequest {
+    /// Returns the request that corresponds to `operation`.
     #[must_use]
-    pub fn of(operation: Operation) -> Self {
+    pub fn from_operation(operation: Operation) -> Self {
         match operation {
             Operation::Get { key } => Self::Get(key),
             Operation::Put { key, .. } => Self::Put(key),
@@ -125,43 +128,43 @@ impl Ask {
     }
 }
 
-/// What happens to a message that an interception picks.
+/// What happens to an intercepted message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Interference {
     /// It is dropped.
     Drop,
     /// It is held until it is released.
     Hold,
-    /// It travels this long, instead of the drawn time.
+    /// It gets this latency instead of a random one.
     Delay(Nanos),
-    /// A second copy of it travels this long.
+    /// It is duplicated, and the copy gets this latency.
     Duplicate(Nanos),
 }
 
-/// Which messages an interception picks, among those that are sent while it is in force.
+/// Selects which messages to intercept, among those sent while the interception is active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct MessagePick {
+pub struct MessageFilter {
     /// Only messages of this kind.
     pub kind: Option<Kind>,
-    /// Only messages from these nodes, as bits.
+    /// Only messages from the nodes in this bitmask.
     pub from: u64,
-    /// Only messages to these nodes, as bits.
+    /// Only messages to the nodes in this bitmask.
     pub to: u64,
     /// Only messages of this term.
     pub term: Option<Term>,
-    /// Only the n-th message that matches, counted from 1 since the act was done. `None` picks all that match.
+    /// Only the nth match since the action ran, counted from 1. `None` selects every match.
     pub nth: Option<u32>,
 }
 
-impl MessagePick {
-    /// Returns true if a message matches. `nth` counts the messages that do.
+impl MessageFilter {
+    /// Returns true if a message matches, ignoring `nth`, which counts these matches.
     #[inline]
     #[must_use]
-    pub fn matches(&self, from: NodeId, to: NodeId, brief: &MessageInfo) -> bool {
+    pub fn matches(&self, from: NodeId, to: NodeId, info: &MessageInfo) -> bool {
         self.from & from.bit() != 0
             && self.to & to.bit() != 0
-            && self.kind.is_none_or(|kind| kind == brief.kind)
-            && self.term.is_none_or(|term| term == brief.term)
+            && self.kind.is_none_or(|kind| kind == info.kind)
+            && self.term.is_none_or(|term| term == info.term)
     }
 }
 
@@ -176,37 +179,37 @@ pub enum Direction {
     Out,
 }
 
-/// The nodes that an act is about. Roles are looked up when the act is due.
+/// The nodes that an action applies to. Roles are resolved when the action is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Target {
     /// The leader of the highest term among the live nodes.
     Leader,
-    /// One live follower, drawn.
+    /// A random live follower.
     Follower,
-    /// One live candidate, drawn.
+    /// A random live candidate.
     Candidate,
-    /// As many nodes as may fail at the same time, drawn.
+    /// A random minority, as large as the number of failures that the cluster tolerates.
     Minority,
-    /// A majority of the nodes, drawn.
+    /// A random majority.
     Majority,
     /// All crashed nodes.
     Crashed,
-    /// One live node, drawn.
+    /// A random live node.
     Random,
     /// Every node.
     All,
-    /// One node that votes, drawn.
+    /// A random voter.
     Member,
-    /// One node that does not belong to the cluster, drawn.
+    /// A random node that is not in the configuration.
     Outsider,
-    /// One node that receives the log and does not vote, drawn.
+    /// A random learner.
     Learner,
-    /// These nodes, as bits.
+    /// The nodes in this bitmask.
     Nodes(u64),
 }
 
 impl Target {
-    /// The target that consists of this node.
+    /// Targets a single node.
     #[must_use]
     pub fn node(node: NodeId) -> Self {
         Self::Nodes(node.bit())
@@ -216,7 +219,7 @@ impl Target {
 /// Declares the kinds of faults, each with its name in reports.
 macro_rules! families {
     ($($(#[$about:meta])* $family:ident = $name:literal,)*) => {
-        /// A kind of fault. Swarm mode switches off a whole kind at once, and campaigns count faults by kind.
+        /// A kind of fault. Swarm testing disables whole kinds, and campaigns count faults by kind.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Family {
             $($(#[$about])* $family,)*
@@ -226,7 +229,7 @@ macro_rules! families {
             /// All kinds.
             pub const ALL: [Self; Self::COUNT] = [$(Self::$family,)*];
 
-            /// How many kinds there are, for tables by kind.
+            /// The number of kinds, for sizing arrays indexed by kind.
             pub const COUNT: usize = [$($name,)*].len();
 
             /// The name of the kind in reports.
@@ -241,15 +244,15 @@ macro_rules! families {
 }
 
 families! {
-    /// Machines lose power between two steps.
+    /// Nodes lose power between two steps.
     Crash = "crash",
     /// Processes crash in the middle of a step.
     CrashMidStep = "crash_mid_step",
     /// Processes are paused.
     Pause = "pause",
-    /// Nodes are cut off in both directions.
+    /// Nodes are disconnected in both directions.
     Isolate = "isolate",
-    /// Nodes are cut off in one direction.
+    /// Nodes are disconnected in one direction.
     OneWay = "one_way",
     /// The cluster is split into groups.
     Partition = "partition",
@@ -257,11 +260,11 @@ families! {
     Bridge = "bridge",
     /// Each node reaches a different majority.
     Ring = "ring",
-    /// Messages are held on their way.
+    /// Messages are held in flight.
     Clog = "clog",
-    /// Nodes are clogged one after the other and released in another order.
+    /// Nodes are clogged one by one and unclogged in a different order.
     Swizzle = "swizzle",
-    /// Nodes are cut off and connected again, over and over.
+    /// Nodes are repeatedly isolated and reconnected.
     Flap = "flap",
     /// Disks are stalled.
     StallDisk = "stall_disk",
@@ -269,13 +272,13 @@ families! {
     FailDisk = "fail_disk",
     /// Disks are full.
     FillDisk = "fill_disk",
-    /// Synced records are damaged.
+    /// Durable records are corrupted.
     Damage = "damage",
     /// Disks are wiped.
     Wipe = "wipe",
-    /// Clocks run at a wrong rate.
+    /// Clocks run fast or slow.
     Drift = "drift",
-    /// Clocks are set ahead.
+    /// Clocks jump forward.
     Jump = "jump",
     /// Election timers fire early.
     Timeout = "timeout",
@@ -283,188 +286,213 @@ families! {
     Intercept = "intercept",
 }
 
-/// What the rest of the program asks about an act.
-struct Facts<'a> {
-    /// The kind of fault; `None` if the act takes nothing from the cluster.
-    family: Option<Family>,
-    /// Whether the act lasts for a while, so that it can be undone after a time.
+/// The classification and target of an action.
+struct ActionInfo<'a> {
+    /// The kind of fault, or `None` if the action is not a fault.
+    fault_kind: Option<Family>,
+    /// Whether the action has a lasting effect that can be undone.
     can_end: bool,
     target: Option<&'a mut Target>,
 }
 
-/// A fault that lasts for a while.
-fn lasting(family: Family, target: Option<&mut Target>) -> Facts<'_> {
-    Facts { family: Some(family), can_end: true, target }
+/// A fault that stays active until it is undone.
+fn lasting_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionInfo<'_> {
+    ActionInfo { fault_kind: Some(fault_kind), can_end: true, target }
 }
 
-/// A fault that happens at one moment.
-fn sudden(family: Family, target: Option<&mut Target>) -> Facts<'_> {
-    Facts { family: Some(family), can_end: false, target }
+/// An instantaneous fault, which cannot be undone.
+fn instant_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionInfo<'_> {
+    ActionInfo { fault_kind: Some(fault_kind), can_end: false, target }
 }
 
-/// An act that is not a fault. It happens at one moment.
-fn harmless(target: Option<&mut Target>) -> Facts<'_> {
-    Facts { family: None, can_end: false, target }
+/// An instantaneous action that is not a fault.
+fn non_fault(target: Option<&mut Target>) -> ActionInfo<'_> {
+    ActionInfo { fault_kind: None, can_end: false, target }
 }
 
-impl Act {
-    /// The facts about the act. The target can be changed, so that [`Act::aimed_at`] needs no list of its own.
-    fn facts(&mut self) -> Facts<'_> {
+impl Action {
+    /// Classifies the action. The target is mutable so that [`Action::with_target`] can reuse this match.
+    fn info(&mut self) -> ActionInfo<'_> {
         match self {
-            Self::Administer(_, Order::Annotated(annotated)) => annotated.act.facts(),
-            Self::Crash(target) => lasting(Family::Crash, Some(target)),
-            Self::CrashAfterEffects(target, _) => lasting(Family::CrashMidStep, Some(target)),
-            Self::Pause(target) => lasting(Family::Pause, Some(target)),
-            Self::Isolate(target, Direction::Both) => lasting(Family::Isolate, Some(target)),
-            Self::Isolate(target, Direction::In | Direction::Out) => lasting(Family::OneWay, Some(target)),
-            Self::Partition(_) | Self::Traffic(Traffic::Halve) => lasting(Family::Partition, None),
-            Self::Bridge(target) => lasting(Family::Bridge, Some(target)),
-            Self::Ring => lasting(Family::Ring, None),
-            Self::Clog(target, _) => lasting(Family::Clog, Some(target)),
-            Self::Swizzle(target) => lasting(Family::Swizzle, Some(target)),
-            Self::Flap(target, _) => lasting(Family::Flap, Some(target)),
-            Self::StallDisk(target) => lasting(Family::StallDisk, Some(target)),
-            Self::FailDisk(target) => lasting(Family::FailDisk, Some(target)),
-            Self::FillDisk(target) => lasting(Family::FillDisk, Some(target)),
-            Self::Damage(target) => sudden(Family::Damage, Some(target)),
-            Self::Wipe(target) => sudden(Family::Wipe, Some(target)),
-            Self::Drift(target, _) => lasting(Family::Drift, Some(target)),
-            Self::Jump(target, _) => sudden(Family::Jump, Some(target)),
-            Self::Timeout(target) => sudden(Family::Timeout, Some(target)),
-            Self::Intercept(..) | Self::Traffic(Traffic::Intercept(..) | Traffic::Straggle(_)) => {
-                lasting(Family::Intercept, None)
+            Self::Administer(_, AdminRequest::Annotated(annotated)) => annotated.action.info(),
+            Self::Crash(target) => lasting_fault(Family::Crash, Some(target)),
+            Self::CrashAfterEffects(target, _) => lasting_fault(Family::CrashMidStep, Some(target)),
+            Self::Pause(target) => lasting_fault(Family::Pause, Some(target)),
+            Self::Isolate(target, Direction::Both) => lasting_fault(Family::Isolate, Some(target)),
+            Self::Isolate(target, Direction::In | Direction::Out) => {
+                lasting_fault(Family::OneWay, Some(target))
             }
-            Self::Traffic(Traffic::CutQuorum(target)) => lasting(Family::Partition, Some(target)),
-            Self::Traffic(Traffic::Quiet) => Facts { can_end: true, ..harmless(None) },
+            Self::Partition(_) | Self::Traffic(TrafficAction::Halve) => {
+                lasting_fault(Family::Partition, None)
+            }
+            Self::Bridge(target) => lasting_fault(Family::Bridge, Some(target)),
+            Self::Ring => lasting_fault(Family::Ring, None),
+            Self::Clog(target, _) => lasting_fault(Family::Clog, Some(target)),
+            Self::Swizzle(target) => lasting_fault(Family::Swizzle, Some(target)),
+            Self::Flap(target, _) => lasting_fault(Family::Flap, Some(target)),
+            Self::StallDisk(target) => lasting_fault(Family::StallDisk, Some(target)),
+            Self::FailDisk(target) => lasting_fault(Family::FailDisk, Some(target)),
+            Self::FillDisk(target) => lasting_fault(Family::FillDisk, Some(target)),
+            Self::Damage(target) => instant_fault(Family::Damage, Some(target)),
+            Self::Wipe(target) => instant_fault(Family::Wipe, Some(target)),
+            Self::Drift(target, _) => lasting_fault(Family::Drift, Some(target)),
+            Self::Jump(target, _) => instant_fault(Family::Jump, Some(target)),
+            Self::Timeout(target) => instant_fault(Family::Timeout, Some(target)),
+            Self::Intercept(..)
+            | Self::Traffic(TrafficAction::Intercept(..) | TrafficAction::Straggle(_)) => {
+                lasting_fault(Family::Intercept, None)
+            }
+            Self::Traffic(TrafficAction::CutQuorum(target)) => lasting_fault(Family::Partition, Some(target)),
+            Self::Traffic(TrafficAction::Quiet) => ActionInfo { can_end: true, ..non_fault(None) },
             Self::Restart(target)
             | Self::Resume(target)
             | Self::Request(target, _)
             | Self::Ask(target, ..)
-            | Self::Administer(target, _) => harmless(Some(target)),
-            Self::Traffic(Traffic::DeliverCopy(_)) => sudden(Family::Intercept, None),
-            Self::Traffic(Traffic::Heartbeat(target)) => harmless(Some(target)),
-            Self::Heal | Self::Release | Self::Nothing | Self::Traffic(Traffic::Deliver(_)) => harmless(None),
+            | Self::Administer(target, _) => non_fault(Some(target)),
+            Self::Traffic(TrafficAction::DeliverCopy(_)) => instant_fault(Family::Intercept, None),
+            Self::Traffic(TrafficAction::Heartbeat(target)) => non_fault(Some(target)),
+            Self::Heal | Self::Release | Self::Nothing | Self::Traffic(TrafficAction::Deliver(_)) => {
+                non_fault(None)
+            }
         }
     }
 
-    /// The kind of fault that the act is; `None` for an act that is not a fault.
+    /// The kind of fault, or `None` if the action is not a fault.
     #[must_use]
-    pub fn family(&self) -> Option<Family> {
-        self.clone().facts().family
+    pub fn fault_kind(&self) -> Option<Family> {
+        self.clone().info().fault_kind
     }
 
-    /// Returns true if the act is a fault: it takes something from the cluster.
+    /// Returns true if the action is a fault, as opposed to a repair or a request.
     #[must_use]
-    pub fn does_harm(&self) -> bool {
-        self.family().is_some()
+    pub fn is_fault(&self) -> bool {
+        self.fault_kind().is_some()
     }
 
-    /// Returns true if the act lasts for a while, so that it can be undone after a time.
+    /// Returns true if the action has a lasting effect that can be undone.
     #[must_use]
     pub fn can_end(&self) -> bool {
-        self.clone().facts().can_end
+        self.clone().info().can_end
     }
 
-    /// The target of the act, if it has one.
+    /// The nodes that the action applies to, if it has a target.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
-        self.clone().facts().target.copied()
+        self.clone().info().target.copied()
     }
 
-    /// The messages that the act is about, if it is about messages.
+    /// The action's message selector, if it has one.
     #[must_use]
-    pub fn messages(&self) -> Option<Messages> {
-        if let Self::Intercept(pick, _) = self.bare() {
-            return Some(Messages::from(*pick));
+    pub fn messages(&self) -> Option<MessageSelector> {
+        if let Self::Intercept(filter, _) = self.unannotated() {
+            return Some(MessageSelector::from(*filter));
         }
-        if let Self::Traffic(traffic) = self.bare() { traffic.messages().copied() } else { None }
+        if let Self::Traffic(traffic) = self.unannotated() { traffic.messages().copied() } else { None }
     }
 
-    /// The same act with another target. An act without a target stays as it is.
+    /// Returns a copy with the target replaced. An action without a target is returned unchanged.
     #[must_use]
-    pub fn aimed_at(&self, target: Target) -> Self {
-        let mut act = self.clone();
-        act.facts().target.into_iter().for_each(|aim| *aim = target);
-        act
+    pub fn with_target(&self, target: Target) -> Self {
+        let mut action = self.clone();
+        action.info().target.into_iter().for_each(|slot| *slot = target);
+        action
     }
 
-    /// Describes an act and its target. `found` is the set of nodes that the act applied to, as bits; 0 if it is not known.
+    /// Describes the action. `resolved` is the bitmask of the nodes that it applied to, or 0 if unknown.
     #[must_use]
-    pub fn describe(&self, found: u64) -> String {
-        let whom = |target: &Target| aimed(*target, found);
+    pub fn describe(&self, resolved: u64) -> String {
+        let name = |target: &Target| describe_target(*target, resolved);
         match self {
-            Self::Crash(target) => format!("crash {}", whom(target)),
+            Self::Crash(target) => format!("crash {}", name(target)),
             Self::CrashAfterEffects(target, effects) => {
-                format!("crash {} during its next step, after {effects} of its effects", whom(target))
+                format!("crash {} during its next step, after {effects} of its effects", name(target))
             }
-            Self::Restart(target) => format!("restart {}", whom(target)),
-            Self::Pause(target) => format!("pause {}", whom(target)),
-            Self::Resume(target) => format!("resume {}", whom(target)),
-            Self::Isolate(target, Direction::Both) => format!("isolate {}", whom(target)),
-            Self::Isolate(target, Direction::In) => format!("block messages to {}", whom(target)),
-            Self::Isolate(target, Direction::Out) => format!("block messages from {}", whom(target)),
+            Self::Restart(target) => format!("restart {}", name(target)),
+            Self::Pause(target) => format!("pause {}", name(target)),
+            Self::Resume(target) => format!("resume {}", name(target)),
+            Self::Isolate(target, Direction::Both) => format!("isolate {}", name(target)),
+            Self::Isolate(target, Direction::In) => format!("block messages to {}", name(target)),
+            Self::Isolate(target, Direction::Out) => format!("block messages from {}", name(target)),
             Self::Partition(groups) => {
-                let groups: Vec<String> = groups.iter().map(|group| names(*group)).collect();
+                let groups: Vec<String> = groups.iter().map(|group| node_names(*group)).collect();
                 format!("partition into {} | the rest", groups.join(" | "))
             }
-            Self::Bridge(target) => format!("partition into two halves bridged by {}", whom(target)),
+            Self::Bridge(target) => format!("partition into two halves bridged by {}", name(target)),
             Self::Ring => "partition into a ring of overlapping majorities".to_owned(),
             Self::Heal => "heal the network".to_owned(),
-            Self::Clog(target, Direction::Both) => format!("hold messages to and from {}", whom(target)),
-            Self::Clog(target, Direction::In) => format!("hold messages to {}", whom(target)),
-            Self::Clog(target, Direction::Out) => format!("hold messages from {}", whom(target)),
-            Self::Swizzle(target) => format!("clog and unclog {} in random order", whom(target)),
-            Self::Flap(target, every) => {
-                format!("alternately isolate and reconnect {} every {}", whom(target), span(*every))
+            Self::Clog(target, Direction::Both) => format!("hold messages to and from {}", name(target)),
+            Self::Clog(target, Direction::In) => format!("hold messages to {}", name(target)),
+            Self::Clog(target, Direction::Out) => format!("hold messages from {}", name(target)),
+            Self::Swizzle(target) => format!("clog and unclog {} in random order", name(target)),
+            Self::Flap(target, period) => {
+                format!(
+                    "alternately isolate and reconnect {} every {}",
+                    name(target),
+                    format_duration(*period)
+                )
             }
-            Self::StallDisk(target) => format!("stall the disk of {}", whom(target)),
-            Self::FailDisk(target) => format!("fail writes to the disk of {}", whom(target)),
-            Self::FillDisk(target) => format!("fill the disk of {}", whom(target)),
-            Self::Damage(target) => format!("corrupt the disk of {}", whom(target)),
-            Self::Wipe(target) => format!("wipe the disk of {}", whom(target)),
-            Self::Drift(target, ppm) => format!("run the clock of {} at {}", whom(target), rate(*ppm)),
-            Self::Jump(target, by) => format!("move the clock of {} forward by {}", whom(target), span(*by)),
-            Self::Timeout(target) => format!("trigger an election timeout on {}", whom(target)),
-            Self::Intercept(pick, how) => interference(&Messages::from(*pick), *how),
+            Self::StallDisk(target) => format!("stall the disk of {}", name(target)),
+            Self::FailDisk(target) => format!("fail writes to the disk of {}", name(target)),
+            Self::FillDisk(target) => format!("fill the disk of {}", name(target)),
+            Self::Damage(target) => format!("corrupt the disk of {}", name(target)),
+            Self::Wipe(target) => format!("wipe the disk of {}", name(target)),
+            Self::Drift(target, ppm) => format!("run the clock of {} at {}", name(target), format_rate(*ppm)),
+            Self::Jump(target, offset) => {
+                format!("move the clock of {} forward by {}", name(target), format_duration(*offset))
+            }
+            Self::Timeout(target) => format!("trigger an election timeout on {}", name(target)),
+            Self::Intercept(filter, effect) => {
+                describe_interference(&MessageSelector::from(*filter), *effect)
+            }
             Self::Release => "release held messages".to_owned(),
-            Self::Request(target, 1) => format!("send a write to {}", whom(target)),
-            Self::Request(target, count) => format!("send {count} writes to {}", whom(target)),
-            Self::Ask(target, client, ask) => wish(*client, *ask, &whom(target)),
+            Self::Request(target, 1) => format!("send a write to {}", name(target)),
+            Self::Request(target, count) => format!("send {count} writes to {}", name(target)),
+            Self::Ask(target, client, request) => describe_request(*client, *request, &name(target)),
             Self::Nothing => String::new(),
-            Self::Administer(target, Order::Transfer(to)) => {
-                format!("ask {} to transfer leadership to {}", whom(target), aimed(*to, 0))
+            Self::Administer(target, AdminRequest::Transfer(to)) => {
+                format!("ask {} to transfer leadership to {}", name(target), describe_target(*to, 0))
             }
-            Self::Administer(target, Order::Members(change)) => {
-                format!("ask {} to {}", whom(target), change.describe())
+            Self::Administer(target, AdminRequest::Members(change)) => {
+                format!("ask {} to {}", name(target), change.describe())
             }
-            Self::Administer(target, Order::Snapshot) => format!("ask {} to take a snapshot", whom(target)),
-            Self::Administer(target, Order::SwapDisk) => {
-                format!("give {} a new disk if it is safely removed", whom(target))
+            Self::Administer(target, AdminRequest::Snapshot) => {
+                format!("ask {} to take a snapshot", name(target))
             }
-            Self::Administer(target, Order::ReplaceDisk) => format!("replace the disk of {}", whom(target)),
-            Self::Administer(_, Order::Annotated(annotated)) => annotated.act.describe(found),
-            Self::Traffic(traffic) => traffic.describe(found),
+            Self::Administer(target, AdminRequest::SwapDisk) => {
+                format!("give {} a new disk if it is safely removed", name(target))
+            }
+            Self::Administer(target, AdminRequest::ReplaceDisk) => {
+                format!("replace the disk of {}", name(target))
+            }
+            Self::Administer(_, AdminRequest::Annotated(annotated)) => annotated.action.describe(resolved),
+            Self::Traffic(traffic) => traffic.describe(resolved),
         }
     }
 }
 
 /// Describes a request from a client to a node.
-fn wish(client: u32, ask: Ask, whom: &str) -> String {
-    match ask {
-        Ask::Get(key) => format!("send scripted client {client}'s read of key {key} to {whom}"),
-        Ask::Put(key) => format!("send scripted client {client}'s write of key {key} to {whom}"),
-        Ask::Append(key) => format!("send scripted client {client}'s append on key {key} to {whom}"),
-        Ask::CompareAndSet(key) => {
-            format!("send scripted client {client}'s compare-and-set on key {key} to {whom}")
+fn describe_request(client: u32, request: ScriptedRequest, recipient: &str) -> String {
+    match request {
+        ScriptedRequest::Get(key) => {
+            format!("send scripted client {client}'s read of key {key} to {recipient}")
         }
-        Ask::Again => format!("resend scripted client {client}'s last request to {whom}"),
+        ScriptedRequest::Put(key) => {
+            format!("send scripted client {client}'s write of key {key} to {recipient}")
+        }
+        ScriptedRequest::Append(key) => {
+            format!("send scripted client {client}'s append on key {key} to {recipient}")
+        }
+        ScriptedRequest::CompareAndSet(key) => {
+            format!("send scripted client {client}'s compare-and-set on key {key} to {recipient}")
+        }
+        ScriptedRequest::Again => format!("resend scripted client {client}'s last request to {recipient}"),
     }
 }
 
 /// Describes a target: its role, and the nodes that had this role, if they are known.
-pub(crate) fn aimed(target: Target, found: u64) -> String {
+pub(crate) fn describe_target(target: Target, resolved: u64) -> String {
     let role = match target {
-        Target::Nodes(nodes) => return names(nodes),
+        Target::Nodes(nodes) => return node_names(nodes),
         Target::Leader => "the leader",
         Target::Follower => "a follower",
         Target::Candidate => "a candidate",
@@ -477,8 +505,8 @@ pub(crate) fn aimed(target: Target, found: u64) -> String {
         Target::Outsider => "a non-member",
         Target::Learner => "a learner",
     };
-    match found {
+    match resolved {
         0 => role.to_owned(),
-        _ => format!("{role} ({})", names(found)),
+        _ => format!("{role} ({})", node_names(resolved)),
     }
 }

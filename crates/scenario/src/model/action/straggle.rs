@@ -1,7 +1,7 @@
-//! The fault in which one kind of message is late while its retries are lost.
+//! The `straggle` fault: one type of message is delayed while its retries are dropped.
 
-use crate::model::action::{Target, aimed};
-use crate::text::span;
+use crate::model::action::{Target, describe_target};
+use crate::text::format_duration;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Nanos;
 
@@ -9,15 +9,16 @@ use whitewater_check::types::Nanos;
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Straggle {
-    /// The kind of message. `None` draws one of the kinds that the system has sent in this run.
+    /// The message type. `None` picks a random type that the system has sent in this run.
     pub kind: Option<Kind>,
     /// The senders.
     pub from: Target,
     /// The receivers.
     pub to: Target,
-    /// The latency of the late messages. `None` draws one on the scale of the election timeout.
+    /// The latency of the late messages. `None` picks one on the scale of the election timeout.
     pub takes: Option<Nanos>,
-    /// The end of the first late message that loses all its other traffic. Only that node's links are affected.
+    /// Also drop all other traffic of the first late message's sender or receiver. Only that node's
+    /// links are affected.
     pub isolate: Option<Endpoint>,
 }
 
@@ -50,15 +51,20 @@ impl Default for Straggle {
 impl Straggle {
     pub(crate) fn describe(&self) -> String {
         let kind = self.kind.map_or("message of a random kind", Kind::name);
-        let end = |word, target| {
-            if target == Target::All { String::new() } else { format!(" {word} {}", aimed(target, 0)) }
+        let clause = |preposition, target| {
+            if target == Target::All {
+                String::new()
+            } else {
+                format!(" {preposition} {}", describe_target(target, 0))
+            }
         };
-        let (from, to) = (end("from", self.from), end("to", self.to));
-        let latency = self.takes.map_or_else(String::new, |takes| format!(" (latency {})", span(takes)));
-        let lost = match self.isolate {
+        let (from, to) = (clause("from", self.from), clause("to", self.to));
+        let latency =
+            self.takes.map_or_else(String::new, |takes| format!(" (latency {})", format_duration(takes)));
+        let drop_clause = match self.isolate {
             None => "on each link and drop its retries".to_owned(),
-            Some(end) => format!("and drop all other messages to and from its {}", end.name()),
+            Some(endpoint) => format!("and drop all other messages to and from its {}", endpoint.name()),
         };
-        format!("delay the next {kind}{from}{to}{latency} {lost}")
+        format!("delay the next {kind}{from}{to}{latency} {drop_clause}")
     }
 }

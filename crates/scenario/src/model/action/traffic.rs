@@ -1,38 +1,38 @@
-//! Acts on what nodes send each other, for which roles or chance decide at the time of the act who is meant.
+//! Network actions whose targets are resolved by role or at random when the action runs.
 
-use crate::model::action::{Interference, MessagePick, Straggle, Target, aimed};
-use crate::text::{names, span};
+use crate::model::action::{Interference, MessageFilter, Straggle, Target, describe_target};
+use crate::text::{format_duration, node_names};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
 
-/// What an [`Act::Traffic`](crate::model::plan::Act::Traffic) does to the traffic between nodes.
+/// The network action of an [`Action::Traffic`](crate::model::plan::Action::Traffic).
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Traffic {
-    /// The cluster is split into two halves, drawn. Only nodes of one half reach each other.
+pub enum TrafficAction {
+    /// Partitions the cluster into two random halves.
     Halve,
-    /// Matching messages that are sent from now on are dropped, held, delayed or duplicated. Roles are looked up once,
-    /// when the act is done.
-    Intercept(Messages, Interference),
-    /// Matching messages that are held or on their way arrive now, counted in the order in which they were sent. The act
-    /// waits until there is one.
-    Deliver(Messages),
-    /// Copies of such messages arrive now, and the messages stay where they are.
-    DeliverCopy(Messages),
-    /// The interval timers of these nodes run out now, so that a leader sends heartbeats.
+    /// Drops, holds, delays or duplicates matching messages sent from now on. Roles are resolved once,
+    /// when the action runs.
+    Intercept(MessageSelector, Interference),
+    /// Immediately delivers matching messages that are held or in flight, counted in send order.
+    /// Waits until one matches.
+    Deliver(MessageSelector),
+    /// Like `Deliver`, but delivers copies and leaves the originals untouched.
+    DeliverCopy(MessageSelector),
+    /// Fires the interval timers of these nodes, so that a leader sends heartbeats.
     Heartbeat(Target),
-    /// One kind of message is late while its retries are lost.
+    /// Delays one type of message and drops its retries.
     Straggle(Straggle),
-    /// A majority of the voters is partitioned from these nodes, which keep all other nodes.
+    /// Partitions these nodes from a majority of the voters. They still reach all other nodes.
     CutQuorum(Target),
     /// `chaos` injects no new faults. Its client and admin requests continue.
     Quiet,
 }
 
-/// Which messages an act is about. It can say more than a [`MessagePick`], which names nodes.
+/// Selects messages for an action. Unlike a [`MessageFilter`], it can refer to nodes by role.
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Messages {
+pub struct MessageSelector {
     /// Only messages of this kind.
     pub kind: Option<Kind>,
     /// Only messages from these nodes.
@@ -41,11 +41,11 @@ pub struct Messages {
     pub to: Target,
     /// Only messages of this term.
     pub term: Option<Term>,
-    /// Only some of those that match, by their number.
+    /// Which of the matches to select.
     pub nth: Nth,
 }
 
-/// Which of the messages that match, counted from 1.
+/// Selects among matching messages by their position, counted from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Nth {
     /// All of them.
@@ -57,25 +57,25 @@ pub enum Nth {
     From(u32),
 }
 
-impl Default for Messages {
+impl Default for MessageSelector {
     /// Every message.
     fn default() -> Self {
         Self { kind: None, from: Target::All, to: Target::All, term: None, nth: Nth::Every }
     }
 }
 
-impl From<MessagePick> for Messages {
-    fn from(pick: MessagePick) -> Self {
-        let MessagePick { kind, from, to, term, nth } = pick;
-        let whom = |nodes| if nodes == u64::MAX { Target::All } else { Target::Nodes(nodes) };
-        Self { kind, from: whom(from), to: whom(to), term, nth: nth.map_or(Nth::Every, Nth::Only) }
+impl From<MessageFilter> for MessageSelector {
+    fn from(filter: MessageFilter) -> Self {
+        let MessageFilter { kind, from, to, term, nth } = filter;
+        let to_target = |nodes| if nodes == u64::MAX { Target::All } else { Target::Nodes(nodes) };
+        Self { kind, from: to_target(from), to: to_target(to), term, nth: nth.map_or(Nth::Every, Nth::Only) }
     }
 }
 
-impl Messages {
-    /// The same messages as a [`MessagePick`], if it can say which they are.
+impl MessageSelector {
+    /// Converts to a [`MessageFilter`], unless the selector uses a role or [`Nth::From`].
     #[must_use]
-    pub fn pick(&self) -> Option<MessagePick> {
+    pub fn to_filter(&self) -> Option<MessageFilter> {
         let nodes = |target| {
             let Target::Nodes(nodes) = target else { return (target == Target::All).then_some(u64::MAX) };
             Some(nodes)
@@ -86,14 +86,13 @@ impl Messages {
             Nth::From(_) => return None,
         };
         let Self { kind, term, .. } = *self;
-        Some(MessagePick { kind, from: nodes(self.from)?, to: nodes(self.to)?, term, nth })
+        Some(MessageFilter { kind, from: nodes(self.from)?, to: nodes(self.to)?, term, nth })
     }
 
-    /// The same messages with other senders and receivers. `to` returns `None` if a target is gone; then so are the
-    /// messages.
+    /// Maps the senders and receivers through a function. Returns `None` if it drops either target.
     #[must_use]
-    pub fn aimed_at(&self, to: impl Fn(Target) -> Option<Target>) -> Option<Self> {
-        Some(Self { from: to(self.from)?, to: to(self.to)?, ..*self })
+    pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
+        Some(Self { from: remap(self.from)?, to: remap(self.to)?, ..*self })
     }
 
     /// Describes the messages: `every AppendEntries from n1`.
@@ -104,9 +103,9 @@ impl Messages {
             Nth::Every | Nth::From(_) => format!("every {kind}"),
             Nth::Only(nth) => format!("{kind} #{nth}"),
         };
-        for (word, target) in [("from", from), ("to", to)] {
+        for (preposition, target) in [("from", from), ("to", to)] {
             if target != Target::All {
-                text += &format!(" {word} {}", aimed(target, 0));
+                text += &format!(" {preposition} {}", describe_target(target, 0));
             }
         }
         text += &term.map_or_else(String::new, |term| format!(" of term {term}"));
@@ -118,61 +117,63 @@ impl Messages {
     }
 }
 
-impl Traffic {
-    /// The messages that the act is about, if it is about messages.
+impl TrafficAction {
+    /// The action's message selector, if it has one.
     #[must_use]
-    pub fn messages(&self) -> Option<&Messages> {
+    pub fn messages(&self) -> Option<&MessageSelector> {
         match self {
             Self::Halve | Self::Heartbeat(_) | Self::Straggle(_) | Self::CutQuorum(_) | Self::Quiet => None,
-            Self::Intercept(messages, _) | Self::Deliver(messages) | Self::DeliverCopy(messages) => {
-                Some(messages)
+            Self::Intercept(selector, _) | Self::Deliver(selector) | Self::DeliverCopy(selector) => {
+                Some(selector)
             }
         }
     }
 
-    /// The same act with other senders and receivers. `to` returns `None` if a target is gone; then so is the act.
+    /// Maps each target through a function. Returns `None` if it drops any target.
     #[must_use]
-    pub fn aimed_at(&self, to: impl Fn(Target) -> Option<Target>) -> Option<Self> {
+    pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
         Some(match self {
             Self::Halve | Self::Quiet => self.clone(),
-            Self::Straggle(late) => {
-                Self::Straggle(Straggle { from: to(late.from)?, to: to(late.to)?, ..*late })
+            Self::Straggle(straggle) => {
+                Self::Straggle(Straggle { from: remap(straggle.from)?, to: remap(straggle.to)?, ..*straggle })
             }
-            Self::CutQuorum(target) => Self::CutQuorum(to(*target)?),
-            Self::Intercept(messages, how) => Self::Intercept(messages.aimed_at(to)?, *how),
-            Self::Deliver(messages) => Self::Deliver(messages.aimed_at(to)?),
-            Self::DeliverCopy(messages) => Self::DeliverCopy(messages.aimed_at(to)?),
-            Self::Heartbeat(target) => Self::Heartbeat(to(*target)?),
+            Self::CutQuorum(target) => Self::CutQuorum(remap(*target)?),
+            Self::Intercept(selector, effect) => Self::Intercept(selector.map_targets(remap)?, *effect),
+            Self::Deliver(selector) => Self::Deliver(selector.map_targets(remap)?),
+            Self::DeliverCopy(selector) => Self::DeliverCopy(selector.map_targets(remap)?),
+            Self::Heartbeat(target) => Self::Heartbeat(remap(*target)?),
         })
     }
 
-    /// Describes the act. `found` is the half that was drawn, as bits; 0 if it is not known.
-    pub(crate) fn describe(&self, found: u64) -> String {
+    /// Describes the action. `resolved` is the bitmask of the chosen nodes, or 0 if unknown.
+    pub(crate) fn describe(&self, resolved: u64) -> String {
         match self {
-            Self::Halve if found == 0 => "partition into two halves".to_owned(),
-            Self::Halve => format!("partition into two halves, {} and the rest", names(found)),
+            Self::Halve if resolved == 0 => "partition into two halves".to_owned(),
+            Self::Halve => format!("partition into two halves, {} and the rest", node_names(resolved)),
             Self::Straggle(straggle) => straggle.describe(),
             Self::CutQuorum(target) => {
-                format!("partition {} from a majority of the voters", aimed(*target, found))
+                format!("partition {} from a majority of the voters", describe_target(*target, resolved))
             }
             Self::Quiet => "suspend random faults".to_owned(),
-            Self::Intercept(messages, how) => interference(messages, *how),
-            Self::Deliver(messages) => format!("deliver {} now", messages.describe()),
-            Self::DeliverCopy(messages) => format!("deliver a copy of {} now", messages.describe()),
-            Self::Heartbeat(target) => format!("fire the heartbeat timer of {}", aimed(*target, found)),
+            Self::Intercept(selector, effect) => describe_interference(selector, *effect),
+            Self::Deliver(selector) => format!("deliver {} now", selector.describe()),
+            Self::DeliverCopy(selector) => format!("deliver a copy of {} now", selector.describe()),
+            Self::Heartbeat(target) => {
+                format!("fire the heartbeat timer of {}", describe_target(*target, resolved))
+            }
         }
     }
 }
 
 /// Describes what is done to messages.
-pub(crate) fn interference(messages: &Messages, how: Interference) -> String {
-    let messages = messages.describe();
-    match how {
-        Interference::Drop => format!("drop {messages}"),
-        Interference::Hold => format!("hold {messages}"),
-        Interference::Delay(takes) => format!("delay {messages} (latency {})", span(takes)),
-        Interference::Duplicate(takes) => {
-            format!("duplicate {messages} (the copy arrives after {})", span(takes))
+pub(crate) fn describe_interference(selector: &MessageSelector, effect: Interference) -> String {
+    let selector = selector.describe();
+    match effect {
+        Interference::Drop => format!("drop {selector}"),
+        Interference::Hold => format!("hold {selector}"),
+        Interference::Delay(latency) => format!("delay {selector} (latency {})", format_duration(latency)),
+        Interference::Duplicate(latency) => {
+            format!("duplicate {selector} (the copy arrives after {})", format_duration(latency))
         }
     }
 }
@@ -182,30 +183,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_are_a_pick_if_they_name_their_nodes() {
-        let pick = MessagePick { kind: None, from: 0b1, to: u64::MAX, term: Some(2), nth: Some(3) };
-        let messages = Messages::from(pick);
-        assert_eq!(messages.pick(), Some(pick));
-        assert_eq!(Messages { to: Target::Leader, ..messages }.pick(), None);
-        assert_eq!(Messages { nth: Nth::From(3), ..messages }.pick(), None);
+    fn selector_converts_to_filter_unless_it_uses_roles_or_from_nth() {
+        let filter = MessageFilter { kind: None, from: 0b1, to: u64::MAX, term: Some(2), nth: Some(3) };
+        let selector = MessageSelector::from(filter);
+        assert_eq!(selector.to_filter(), Some(filter));
+        assert_eq!(MessageSelector { to: Target::Leader, ..selector }.to_filter(), None);
+        assert_eq!(MessageSelector { nth: Nth::From(3), ..selector }.to_filter(), None);
     }
 
     #[test]
-    fn messages_are_described_by_what_narrows_them() {
-        let append = Messages { kind: Some(Kind::AppendEntries), ..Messages::default() };
-        let from = |nth| Messages { nth: Nth::From(nth), ..append };
-        for (messages, text) in [
-            (Messages::default(), "every message"),
+    fn selector_description_lists_only_its_constraints() {
+        let append = MessageSelector { kind: Some(Kind::AppendEntries), ..MessageSelector::default() };
+        let from_nth = |nth| MessageSelector { nth: Nth::From(nth), ..append };
+        for (selector, text) in [
+            (MessageSelector::default(), "every message"),
             (
-                Messages { from: Target::Leader, to: Target::Nodes(0b110), ..append },
+                MessageSelector { from: Target::Leader, to: Target::Nodes(0b110), ..append },
                 "every AppendEntries from the leader to n2 n3",
             ),
-            (Messages { term: Some(3), nth: Nth::Only(2), ..append }, "AppendEntries #2 of term 3"),
-            (from(1), "every AppendEntries"),
-            (from(2), "every AppendEntries except the first"),
-            (from(3), "every AppendEntries except the first 2"),
+            (MessageSelector { term: Some(3), nth: Nth::Only(2), ..append }, "AppendEntries #2 of term 3"),
+            (from_nth(1), "every AppendEntries"),
+            (from_nth(2), "every AppendEntries except the first"),
+            (from_nth(3), "every AppendEntries except the first 2"),
         ] {
-            assert_eq!(messages.describe(), text);
+            assert_eq!(selector.describe(), text);
         }
     }
 }

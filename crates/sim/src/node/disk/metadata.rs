@@ -1,4 +1,4 @@
-//! What a system stores beside its hard state, log and snapshot. The checkers do not read it.
+//! Data that a system persists besides its hard state, log and snapshot. The checkers ignore it.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -7,25 +7,25 @@ use whitewater_check::types::{Entry, Index};
 /// The durable metadata of one disk.
 #[derive(Debug, Default)]
 pub(crate) struct Metadata {
-    pub kept: Vec<u8>,
+    pub blob: Vec<u8>,
     pub values: BTreeMap<String, Vec<u8>>,
-    pub retained: Vec<(Index, Entry)>,
+    pub retained_entries: Vec<(Index, Entry)>,
 }
 
 /// The changes that one record makes to the metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Update {
-    pub kept: Option<Vec<u8>>,
-    /// `None` deletes a name.
+pub(crate) struct MetadataUpdate {
+    pub blob: Option<Vec<u8>>,
+    /// A `None` value deletes the key.
     pub values: BTreeMap<String, Option<Vec<u8>>>,
-    pub retained: Option<Vec<(Index, Entry)>>,
+    pub retained_entries: Option<Vec<(Index, Entry)>>,
 }
 
 impl Metadata {
     #[cold]
-    pub(super) fn apply(&mut self, update: Update) {
-        if let Some(kept) = update.kept {
-            self.kept = kept;
+    pub(super) fn apply(&mut self, update: MetadataUpdate) {
+        if let Some(blob) = update.blob {
+            self.blob = blob;
         }
         for (name, value) in update.values {
             match value {
@@ -33,24 +33,26 @@ impl Metadata {
                 None => self.values.remove(&name),
             };
         }
-        if let Some(retained) = update.retained {
-            self.retained = retained;
+        if let Some(retained_entries) = update.retained_entries {
+            self.retained_entries = retained_entries;
         }
     }
 
     /// Describes the values and retained entries, for the trace.
     pub(crate) fn describe(&self) -> Vec<String> {
         let values = self.values.iter().map(|(name, value)| describe_value(name, value));
-        values.chain((!self.retained.is_empty()).then(|| describe_retained(&self.retained))).collect()
+        values
+            .chain((!self.retained_entries.is_empty()).then(|| describe_retained(&self.retained_entries)))
+            .collect()
     }
 }
 
-impl Update {
+impl MetadataUpdate {
     /// Adds later changes to the same record.
     pub(super) fn merge(&mut self, later: Self) {
-        self.kept = later.kept.or(self.kept.take());
+        self.blob = later.blob.or(self.blob.take());
         self.values.extend(later.values);
-        self.retained = later.retained.or(self.retained.take());
+        self.retained_entries = later.retained_entries.or(self.retained_entries.take());
     }
 
     /// Describes each change to the values and retained entries, for the trace.
@@ -59,7 +61,9 @@ impl Update {
             Some(value) => format!("stores {}", describe_value(name, value)),
             None => format!("deletes {name}"),
         });
-        values.chain(self.retained.iter().map(|entries| format!("stores {}", describe_retained(entries))))
+        values.chain(
+            self.retained_entries.iter().map(|entries| format!("stores {}", describe_retained(entries))),
+        )
     }
 }
 
@@ -78,18 +82,18 @@ fn describe_retained(entries: &[(Index, Entry)]) -> String {
 // Unused parts add nothing to either hash, so that stored `explore` checkpoints remain valid.
 impl Hash for Metadata {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.kept.hash(hasher);
-        if !self.values.is_empty() || !self.retained.is_empty() {
-            (u64::MAX, &self.values, &self.retained).hash(hasher);
+        self.blob.hash(hasher);
+        if !self.values.is_empty() || !self.retained_entries.is_empty() {
+            (u64::MAX, &self.values, &self.retained_entries).hash(hasher);
         }
     }
 }
 
-impl Hash for Update {
+impl Hash for MetadataUpdate {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        match &self.kept {
-            Some(kept) if self.values.is_empty() && self.retained.is_none() => kept.hash(hasher),
-            kept => (u64::MAX, kept, &self.values, &self.retained).hash(hasher),
+        match &self.blob {
+            Some(blob) if self.values.is_empty() && self.retained_entries.is_none() => blob.hash(hasher),
+            blob => (u64::MAX, blob, &self.values, &self.retained_entries).hash(hasher),
         }
     }
 }

@@ -1,62 +1,61 @@
 //! A node's disk: which records are durable, which still wait for a sync, and which faults can happen.
 //!
-//! A record (hard state, snapshot, replaced suffix of the log, or several of these) is atomic. Records become durable
-//! in the order in which they were written. A sync makes all earlier records durable once its drawn latency has passed,
-//! and syncs of one disk run one after the other. A cluster of correct replicas survives every fault in this list
-//! except a wipe:
+//! A record (hard state, snapshot, replaced log suffix, or several of these) is atomic. Records
+//! become durable in write order. A sync makes all earlier records durable after a random latency,
+//! and the syncs of one disk run sequentially. A cluster of correct nodes survives every fault in
+//! this list except a wipe:
 //!
-//! - **Power loss** keeps a drawn prefix of the records that no finished sync covers, and loses the rest. No other node
-//!   knows of the lost records, because a correct replica sends nothing that depends on a record before its sync has
-//!   finished.
-//! - **A torn record**: the first lost record may be partly on the disk. Its checksum does not match, so the next start
-//!   cuts it off, and it counts as lost. The replica gets to see it all the same ([`Torn`]), because an incorrect
-//!   replica could read it and believe it.
-//! - **A stall** delays syncs until it ends. The process waits, or continues without them. It is slow, not wrong.
-//! - **A failing disk** answers writes and syncs with errors. Records that were not synced before may or may not be
-//!   there. **A full disk** answers writes with errors. In both cases the replica cannot promise anything any more and
-//!   stops. The other nodes are still a majority, or no request is acknowledged.
-//! - **Damage** to synced records is found by their checksums at the next start, and then the node does not start: a
-//!   replica that has forgotten a vote or an entry that it promised is worse than one that is down. The node stays down
-//!   for good, so the nemesis never damages a majority.
-//! - **A wipe** leaves an empty disk that looks like a new one. Raft does not survive that: the replica may vote twice
-//!   in a term, and an entry may remain on less than a majority. Only a scenario that says `beyond_raft` can wipe a
-//!   disk.
+//! - **Power loss** keeps a random prefix of the unsynced records and loses the rest. No other node
+//!   knows of the lost records, because a correct node sends nothing that depends on a record
+//!   before its sync has finished.
+//! - **A torn write**: the first lost record may be partly on disk. Its checksum fails, so the next
+//!   start truncates it and it counts as lost. The node still gets to see it ([`TornWrite`]), because an
+//!   incorrect implementation could read and trust it.
+//! - **A stall** delays syncs until it ends. The process blocks, or continues without them.
+//! - **A failing disk** returns errors for writes and syncs, and unsynced records may or may not
+//!   survive. **A full disk** returns errors for writes. Either way the node can no longer
+//!   guarantee durability and stops. The other nodes form a majority, or nothing is acknowledged.
+//! - **Corruption** of synced records is detected by checksum at the next start, and the node then
+//!   refuses to start: forgetting a vote or an acknowledged entry is worse than being down. The
+//!   node stays down permanently, so the nemesis never corrupts a majority.
+//! - **A wipe** leaves an empty disk that looks new. Raft does not tolerate that: the node may vote
+//!   twice in a term, and an entry may remain on less than a majority. Only a scenario that sets
+//!   `beyond_raft` can wipe a disk.
 
 pub(crate) mod metadata;
 mod written;
 
-use crate::contract_types::{HardState, Snapshot, TornRecord, breach};
-use crate::node::disk::metadata::{Metadata, Update};
+use crate::contract_types::{HardState, Snapshot, TornRecord, contract_violation};
+use crate::node::disk::metadata::{Metadata, MetadataUpdate};
 use crate::queue::fifo::Fifo;
 use std::hash::{Hash, Hasher};
 use whitewater_check::types::{Entry, Index, Nanos, Term};
-use whitewater_scenario::chance::{Key, between};
 use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::{Key, between};
 
 /// One written record. Its entries and its snapshot are stored separately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Record {
+pub(crate) struct DiskRecord {
     /// The hard state, if it is part of the record.
     pub hard_state: Option<HardState>,
     /// Whether the record contains the next of the written snapshots.
-    pub snapshot: bool,
+    pub has_snapshot: bool,
     /// Whether the record contains the next of the written metadata updates.
-    pub keeps: bool,
+    pub has_metadata: bool,
     /// The index from which the record replaces the log, and how many of the written entries it takes.
     pub suffix: Option<(Index, usize)>,
 }
 
-/// A sync that has not finished: how many records it covers, the token to report, and the step that asked for it.
+/// A sync in progress: how many records it covers, its token, and the step that requested it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Sync {
+struct PendingSync {
     records: usize,
     token: Option<u64>,
     step: u32,
 }
 
-/// A sync that has finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Synced {
+pub(crate) struct CompletedSync {
     /// The token of an asynchronous sync; `None` when the process waits for it.
     pub token: Option<u64>,
     /// How many records became durable.
@@ -65,9 +64,9 @@ pub(crate) struct Synced {
     pub step: u32,
 }
 
-/// The readable part of a record that a crash has torn. A replica must not believe it.
+/// The readable part of a record torn by a crash. A correct node must discard it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Torn {
+pub(crate) struct TornWrite {
     /// The hard state, if it was part of the record.
     pub hard_state: Option<HardState>,
     /// The index from which the record was to replace the log, and the entries that can be read: some complete ones,
@@ -75,11 +74,11 @@ pub(crate) struct Torn {
     /// read.
     pub suffix: Option<(Index, Vec<Entry>)>,
     /// How many entries the record had.
-    pub of: usize,
+    pub entry_count: usize,
 }
 
-impl Torn {
-    /// The record as a replica gets to see it.
+impl TornWrite {
+    /// The view of the torn record that is passed to the node.
     pub(crate) fn record(&self) -> TornRecord<'_> {
         let suffix = self.suffix.as_ref().map(|(from, entries)| (*from, entries.as_slice()));
         TornRecord { hard_state: self.hard_state, suffix }
@@ -88,10 +87,9 @@ impl Torn {
 
 /// Whether a disk accepts writes and syncs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Condition {
-    /// It accepts both.
+pub(crate) enum DiskCondition {
     #[default]
-    Works,
+    Healthy,
     /// It is full: writes fail.
     Full,
     /// Writes and syncs fail.
@@ -105,89 +103,89 @@ pub(crate) struct Disk {
     snapshot: Snapshot,
     /// The durable entries after the snapshot.
     log: Vec<Entry>,
-    /// Records that are written and not durable, oldest first. Their entries are in the next queue.
-    written: Fifo<Record>,
-    entries: Fifo<Entry>,
-    snapshots: Fifo<Snapshot>,
-    /// What a system keeps besides hard state, log and snapshot: durable, written and not durable, and given for the
-    /// next record.
+    /// Records written but not yet durable, oldest first. Their entries are in `entries`.
+    unsynced_records: Fifo<DiskRecord>,
+    unsynced_entries: Fifo<Entry>,
+    unsynced_snapshots: Fifo<Snapshot>,
+    /// The system's metadata in three stages: durable, written but unsynced, and staged for the next
+    /// record.
     metadata: Box<Metadata>,
-    keeping: Fifo<Update>,
-    to_keep: Option<Box<Update>>,
-    syncs: Fifo<Sync>,
+    unsynced_metadata: Fifo<MetadataUpdate>,
+    staged_metadata: Option<Box<MetadataUpdate>>,
+    syncs: Fifo<PendingSync>,
     /// How many records of `written` are covered by a sync that has not finished.
-    covered: usize,
+    records_in_sync: usize,
     /// The last index of the snapshot, and the last index of the log, once everything written is durable.
-    written_covered: Index,
-    written_last: Index,
+    written_snapshot_index: Index,
+    written_last_index: Index,
     busy_until: Nanos,
-    drawn: u64,
-    /// Whether the disk accepts writes and syncs.
-    pub condition: Condition,
+    draw_count: u64,
+    pub condition: DiskCondition,
     /// Whether the disk is stalled, so that no sync finishes.
     pub stalled: bool,
     /// How many syncs would have finished during the stall.
-    pub late: u32,
+    pub stalled_syncs: u32,
     /// Whether synced records are damaged.
     pub damaged: bool,
     /// Whether the disk was ever damaged or wiped.
-    pub hurt: bool,
-    /// What the last crash has torn, until the next start takes it.
-    torn: Option<Torn>,
+    pub ever_lost_data: bool,
+    /// The record torn by the last crash, until the next start consumes it.
+    torn: Option<TornWrite>,
 }
 
-/// What the disk holds, durable or not.
+/// Hashes the disk's contents, durable or not.
 impl Hash for Disk {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let covers = |snapshot: &Snapshot| (snapshot.last_index, snapshot.last_term, snapshot.state);
-        (self.hard_state, covers(&self.snapshot), &self.log, &self.metadata, &self.to_keep).hash(hasher);
-        for record in self.written.iter() {
-            (record.hard_state, record.snapshot, record.keeps, record.suffix).hash(hasher);
+        let snapshot_fields = |snapshot: &Snapshot| (snapshot.last_index, snapshot.last_term, snapshot.state);
+        (self.hard_state, snapshot_fields(&self.snapshot), &self.log, &self.metadata, &self.staged_metadata)
+            .hash(hasher);
+        for record in self.unsynced_records.iter() {
+            (record.hard_state, record.has_snapshot, record.has_metadata, record.suffix).hash(hasher);
         }
-        self.entries.iter().for_each(|entry| entry.hash(hasher));
-        self.snapshots.iter().for_each(|snapshot| covers(snapshot).hash(hasher));
-        self.keeping.iter().for_each(|kept| kept.hash(hasher));
+        self.unsynced_entries.iter().for_each(|entry| entry.hash(hasher));
+        self.unsynced_snapshots.iter().for_each(|snapshot| snapshot_fields(snapshot).hash(hasher));
+        self.unsynced_metadata.iter().for_each(|update| update.hash(hasher));
     }
 }
 
 impl Disk {
-    /// Makes the disk a new one for another run. Keeps its memory.
+    /// Resets the disk for another run, keeping its allocations.
     pub(crate) fn reset(&mut self) {
-        self.empty();
-        self.drawn = 0;
-        self.condition = Condition::Works;
-        (self.stalled, self.damaged, self.hurt) = (false, false, false);
+        self.clear();
+        self.draw_count = 0;
+        self.condition = DiskCondition::Healthy;
+        (self.stalled, self.damaged, self.ever_lost_data) = (false, false, false);
     }
 
     /// Empties the disk, which then looks like a new one.
     pub(crate) fn wipe(&mut self) {
-        self.empty();
-        self.hurt = true;
+        self.clear();
+        self.ever_lost_data = true;
     }
 
-    fn empty(&mut self) {
+    fn clear(&mut self) {
         (self.hard_state, self.snapshot) = (HardState::default(), Snapshot::default());
         self.log.clear();
         *self.metadata = Metadata::default();
-        self.forget_unsynced();
+        self.discard_unsynced();
         self.torn = None;
     }
 
-    /// Starts the `life`-th life of the process. Its random draws have addresses of their own.
-    pub(crate) fn begin_life(&mut self, life: u32) {
-        self.drawn = u64::from(life) << 32;
+    /// Starts incarnation `incarnation` of the process, which gets its own range of random draws.
+    pub(crate) fn begin_incarnation(&mut self, incarnation: u32) {
+        self.draw_count = u64::from(incarnation) << 32;
     }
 
-    /// Takes what the last crash has torn. The start that calls this cuts the record off.
-    pub(crate) fn take_torn(&mut self) -> Option<Torn> {
+    /// Takes the record torn by the last crash, so that only the next start sees it.
+    pub(crate) fn take_torn(&mut self) -> Option<TornWrite> {
         self.torn.take()
     }
 
     /// Fills a new disk with a term and a log. Returns the entries of the log.
-    pub(crate) fn stock(&mut self, term: Term, log: &[Term]) -> &[Entry] {
+    pub(crate) fn preload(&mut self, term: Term, log: &[Term]) -> &[Entry] {
         self.hard_state = HardState { term, vote: None };
         self.log.extend(log.iter().map(|&term| Entry { term, command: None }));
-        self.written_last = self.last_index();
+        self.written_last_index = self.last_index();
         &self.log
     }
 
@@ -198,8 +196,8 @@ impl Disk {
 
     /// The hard state of the record that was written last, which must have one. `None` if it repeats the hard state
     /// before it.
-    pub(crate) fn new_hard_state(&self) -> Option<HardState> {
-        let written = self.written.iter().filter_map(|record| record.hard_state);
+    pub(crate) fn changed_hard_state(&self) -> Option<HardState> {
+        let written = self.unsynced_records.iter().filter_map(|record| record.hard_state);
         let (before, last) = written.fold((self.hard_state, self.hard_state), |(_, last), next| (last, next));
         (before != last).then_some(last)
     }
@@ -232,7 +230,7 @@ impl Disk {
 
     /// How many records a crash could lose.
     pub(crate) fn unsynced(&self) -> usize {
-        self.written.len()
+        self.unsynced_records.len()
     }
 
     /// The durable metadata.
@@ -241,24 +239,23 @@ impl Disk {
     }
 
     /// Adds metadata changes to the next record.
-    pub(crate) fn stage(&mut self, update: Update) {
-        self.to_keep.get_or_insert_default().merge(update);
+    pub(crate) fn stage(&mut self, update: MetadataUpdate) {
+        self.staged_metadata.get_or_insert_default().merge(update);
     }
 
-    /// Forgets the metadata changes that wait for the next record, because that record could not be written.
-    pub(crate) fn keep_no_more(&mut self) {
-        self.to_keep = None;
+    /// Discards the staged metadata changes, because their record could not be written.
+    pub(crate) fn discard_staged_metadata(&mut self) {
+        self.staged_metadata = None;
     }
 
-    /// Returns true if metadata changes wait for the next record.
-    pub(crate) fn has_to_keep(&self) -> bool {
-        self.to_keep.is_some()
+    pub(crate) fn has_staged_metadata(&self) -> bool {
+        self.staged_metadata.is_some()
     }
 
-    /// Writes the metadata changes that wait. Always returns true.
+    /// Moves the staged metadata changes to the unsynced queue. Always returns true.
     #[cold]
-    fn keep_now(&mut self) -> bool {
-        self.to_keep.take().into_iter().for_each(|update| self.keeping.push(*update));
+    fn write_staged_metadata(&mut self) -> bool {
+        self.staged_metadata.take().into_iter().for_each(|update| self.unsynced_metadata.push(*update));
         true
     }
 
@@ -266,14 +263,14 @@ impl Disk {
     ///
     /// # Panics
     ///
-    /// If the suffix would leave a gap in the log. That is a mistake of the system under test.
+    /// If the suffix would leave a gap in the log, which is a bug in the system under test.
     pub(crate) fn write(&mut self, hard_state: Option<HardState>, suffix: Option<(Index, &[Entry])>) {
         let suffix = suffix.map(|(from, entries)| {
-            self.entries.extend(entries);
-            self.put(from, entries.len())
+            self.unsynced_entries.extend(entries);
+            self.track_suffix(from, entries.len())
         });
-        let keeps = self.to_keep.is_some() && self.keep_now();
-        self.written.push(Record { hard_state, snapshot: false, keeps, suffix });
+        let has_metadata = self.staged_metadata.is_some() && self.write_staged_metadata();
+        self.unsynced_records.push(DiskRecord { hard_state, has_snapshot: false, has_metadata, suffix });
     }
 
     /// Writes one record with a snapshot.
@@ -288,27 +285,28 @@ impl Disk {
         suffix: Option<(Index, &[Entry])>,
     ) {
         let last = snapshot.last_index;
-        if !(self.written_covered..=self.written_last).contains(&last) {
-            self.written_last = last;
+        // A snapshot outside the written log replaces the whole log (§7).
+        if !(self.written_snapshot_index..=self.written_last_index).contains(&last) {
+            self.written_last_index = last;
         }
-        self.written_covered = last;
-        self.snapshots.push(snapshot);
+        self.written_snapshot_index = last;
+        self.unsynced_snapshots.push(snapshot);
         let suffix = suffix.map(|(from, entries)| {
-            entries.iter().for_each(|entry| self.entries.push(*entry));
-            self.put(from, entries.len())
+            entries.iter().for_each(|entry| self.unsynced_entries.push(*entry));
+            self.track_suffix(from, entries.len())
         });
-        let keeps = self.to_keep.is_some() && self.keep_now();
-        self.written.push(Record { hard_state, snapshot: true, keeps, suffix });
+        let has_metadata = self.staged_metadata.is_some() && self.write_staged_metadata();
+        self.unsynced_records.push(DiskRecord { hard_state, has_snapshot: true, has_metadata, suffix });
     }
 
-    /// Notes that `count` entries will replace the log from this index on.
+    /// Validates a write of `count` entries at index `from`, and updates the written last index.
     #[inline(always)]
-    fn put(&mut self, from: Index, count: usize) -> (Index, usize) {
-        let (first, next) = (self.written_covered + 1, self.written_last + 1);
+    fn track_suffix(&mut self, from: Index, count: usize) -> (Index, usize) {
+        let (first, next) = (self.written_snapshot_index + 1, self.written_last_index + 1);
         if !(first..=next).contains(&from) {
             reject_write(from, first, next);
         }
-        self.written_last = from - 1 + count as Index;
+        self.written_last_index = from - 1 + count as Index;
         (from, count)
     }
 
@@ -321,11 +319,11 @@ impl Disk {
         latency: &Distribution,
         key: Key,
     ) -> Nanos {
-        let records = self.written.len() - self.covered;
-        self.covered += records;
-        self.syncs.push(Sync { records, token, step });
-        self.drawn += 1;
-        let latency = latency.sample((key.draw(self.drawn) >> 32) as u32);
+        let records = self.unsynced_records.len() - self.records_in_sync;
+        self.records_in_sync += records;
+        self.syncs.push(PendingSync { records, token, step });
+        self.draw_count += 1;
+        let latency = latency.sample((key.draw(self.draw_count) >> 32) as u32);
         self.busy_until = self.busy_until.max(now).saturating_add(latency);
         self.busy_until
     }
@@ -335,29 +333,29 @@ impl Disk {
         self.busy_until.saturating_sub(now)
     }
 
-    /// Finishes the oldest sync. The caller must call `land` once for each of its records.
-    pub(crate) fn synced(&mut self) -> Option<Synced> {
-        let Sync { records, token, step } = self.syncs.pop()?;
-        self.covered -= records;
-        Some(Synced { token, records, step })
+    /// Finishes the oldest sync. The caller must call `persist_next_record` once for each of its records.
+    pub(crate) fn finish_sync(&mut self) -> Option<CompletedSync> {
+        let PendingSync { records, token, step } = self.syncs.pop()?;
+        self.records_in_sync -= records;
+        Some(CompletedSync { token, records, step })
     }
 
     /// Makes the oldest written record durable and returns it.
-    pub(crate) fn land(&mut self) -> Record {
-        let record = self.written.pop().unwrap_or_default();
+    pub(crate) fn persist_next_record(&mut self) -> DiskRecord {
+        let record = self.unsynced_records.pop().unwrap_or_default();
         if let Some(hard_state) = record.hard_state {
             self.hard_state = hard_state;
         }
-        if record.snapshot {
-            self.begin_after();
+        if record.has_snapshot {
+            self.persist_next_snapshot();
         }
-        if record.keeps {
-            self.metadata.apply(self.keeping.pop().unwrap_or_default());
+        if record.has_metadata {
+            self.metadata.apply(self.unsynced_metadata.pop().unwrap_or_default());
         }
         if let Some((from, count)) = record.suffix {
             self.log.truncate((from - self.snapshot.last_index) as usize - 1);
             for _ in 0..count {
-                self.log.extend(self.entries.pop());
+                self.log.extend(self.unsynced_entries.pop());
             }
         }
         record
@@ -365,93 +363,101 @@ impl Disk {
 
     /// The part of the log that was replaced by `record`, which has just become durable: its first index and its
     /// entries.
-    pub(crate) fn replaced_by(&self, record: &Record) -> Option<(Index, &[Entry])> {
+    pub(crate) fn replaced_by(&self, record: &DiskRecord) -> Option<(Index, &[Entry])> {
         record.suffix.map(|(from, _)| (from, &self.log[(from - self.snapshot.last_index) as usize - 1..]))
     }
 
-    /// Replaces the log up to the last index of the oldest written snapshot by that snapshot. Later entries stay.
+    /// Makes the oldest unsynced snapshot durable and compacts the log up to its last index.
     #[inline(never)]
-    fn begin_after(&mut self) {
-        let snapshot = self.snapshots.pop().unwrap_or_default();
+    fn persist_next_snapshot(&mut self) {
+        let snapshot = self.unsynced_snapshots.pop().unwrap_or_default();
         match snapshot.last_index.checked_sub(self.snapshot.last_index) {
-            Some(covered) if covered <= self.log.len() as Index => {
-                self.log.drain(..covered as usize);
+            Some(compacted) if compacted <= self.log.len() as Index => {
+                self.log.drain(..compacted as usize);
             }
             _ => self.log.clear(),
         }
         self.snapshot = snapshot;
     }
 
-    /// Draws how many of the unsynced records survive a power loss. The caller makes them durable with `land`, and then
-    /// loses the rest with `forget_unsynced`.
-    pub(crate) fn survivors(&mut self, key: Key) -> usize {
-        self.drawn += 1;
-        between(key.draw(self.drawn), 0, self.written.len() as u64) as usize
+    /// Draws how many of the unsynced records survive a power loss. The caller makes them durable with `persist_next_record`, and then
+    /// loses the rest with `discard_unsynced`.
+    pub(crate) fn draw_surviving_prefix(&mut self, key: Key) -> usize {
+        self.draw_count += 1;
+        between(key.draw(self.draw_count), 0, self.unsynced_records.len() as u64) as usize
     }
 
-    /// Draws for each unsynced record whether it survives a power loss, and loses the others. What would leave a gap in the
-    /// log is lost, too. Returns how many are left, for `land`.
+    /// Loses each unsynced record at random, as in a power loss, and also any record that would then
+    /// leave a gap in the log. Returns the number of survivors, which the caller passes to `persist_next_record`.
     #[cold]
-    pub(crate) fn scatter(&mut self, key: Key) -> usize {
-        self.drawn += 1;
-        let luck = key.subkey(self.drawn);
-        let (mut covered, mut last) = (self.snapshot.last_index, self.last_index());
-        // Each queue is gone through once: what survives goes behind what is still to come.
-        for number in 0..self.written.len() {
-            let record = self.written.pop().unwrap_or_default();
+    pub(crate) fn lose_random_records(&mut self, key: Key) -> usize {
+        self.draw_count += 1;
+        let crash_key = key.subkey(self.draw_count);
+        let (mut snapshot_index, mut last) = (self.snapshot.last_index, self.last_index());
+        // Rotate each queue once: pop every item, and push the survivors back.
+        for i in 0..self.unsynced_records.len() {
+            let record = self.unsynced_records.pop().unwrap_or_default();
             let count = record.suffix.map_or(0, |(_, count)| count);
-            let entries: Vec<Entry> = (0..count).filter_map(|_| self.entries.pop()).collect();
-            let snapshot = record.snapshot.then(|| self.snapshots.pop()).flatten();
-            let kept = record.keeps.then(|| self.keeping.pop()).flatten();
-            let (mut covers, mut ends) = (covered, last);
+            let entries: Vec<Entry> = (0..count).filter_map(|_| self.unsynced_entries.pop()).collect();
+            let snapshot = record.has_snapshot.then(|| self.unsynced_snapshots.pop()).flatten();
+            let update = record.has_metadata.then(|| self.unsynced_metadata.pop()).flatten();
+            let (mut new_snapshot_index, mut new_last_index) = (snapshot_index, last);
             if let Some(Snapshot { last_index, .. }) = snapshot {
-                ends = if (covered..=last).contains(&last_index) { last } else { last_index };
-                covers = last_index;
+                new_last_index =
+                    if (snapshot_index..=last).contains(&last_index) { last } else { last_index };
+                new_snapshot_index = last_index;
             }
-            let fits = record.suffix.is_none_or(|(from, _)| (covers + 1..=ends + 1).contains(&from));
-            if luck.draw(number as u64) & 1 == 1 || !fits {
+            let is_contiguous = record
+                .suffix
+                .is_none_or(|(from, _)| (new_snapshot_index + 1..=new_last_index + 1).contains(&from));
+            if crash_key.draw(i as u64) & 1 == 1 || !is_contiguous {
                 continue;
             }
-            (covered, last) = (covers, record.suffix.map_or(ends, |(from, count)| from - 1 + count as Index));
-            self.written.push(record);
-            self.entries.extend(&entries);
-            snapshot.into_iter().for_each(|snapshot| self.snapshots.push(snapshot));
-            kept.into_iter().for_each(|kept| self.keeping.push(kept));
+            (snapshot_index, last) = (
+                new_snapshot_index,
+                record.suffix.map_or(new_last_index, |(from, count)| from - 1 + count as Index),
+            );
+            self.unsynced_records.push(record);
+            self.unsynced_entries.extend(&entries);
+            snapshot.into_iter().for_each(|snapshot| self.unsynced_snapshots.push(snapshot));
+            update.into_iter().for_each(|update| self.unsynced_metadata.push(update));
         }
-        self.written.len()
+        self.unsynced_records.len()
     }
 
-    /// Draws whether the first lost record is torn, once the survivors are durable. Returns what was torn.
-    pub(crate) fn tear(&mut self, key: Key) -> Option<&Torn> {
-        self.drawn += 1;
-        let luck = key.subkey(self.drawn);
-        let record = *self.written.first()?;
-        self.torn = (luck.draw(0) & 1 == 1).then(|| {
+    /// Randomly tears the first lost record. Call this after the survivors have been made durable.
+    pub(crate) fn draw_torn_write(&mut self, key: Key) -> Option<&TornWrite> {
+        self.draw_count += 1;
+        let crash_key = key.subkey(self.draw_count);
+        let record = *self.unsynced_records.first()?;
+        self.torn = (crash_key.draw(0) & 1 == 1).then(|| {
             let count = record.suffix.map_or(0, |(_, count)| count);
-            let whole = between(luck.draw(1), 0, (count as u64).saturating_sub(1)) as usize;
-            let readable = self.entries.iter().copied().take(count).enumerate().take(whole + 1);
-            let half = |(n, entry): (usize, Entry)| match n < whole {
+            let intact_count = between(crash_key.draw(1), 0, (count as u64).saturating_sub(1)) as usize;
+            let readable =
+                self.unsynced_entries.iter().copied().take(count).enumerate().take(intact_count + 1);
+            let tear_entry = |(i, entry): (usize, Entry)| match i < intact_count {
                 true => entry,
                 false => Entry { command: None, ..entry },
             };
-            let readable = || readable.map(half).collect();
-            let suffix = record.suffix.filter(|_| !record.snapshot).map(|(from, _)| (from, readable()));
-            Torn { hard_state: record.hard_state, suffix, of: count }
+            let readable = || readable.map(tear_entry).collect();
+            let suffix = record.suffix.filter(|_| !record.has_snapshot).map(|(from, _)| (from, readable()));
+            TornWrite { hard_state: record.hard_state, suffix, entry_count: count }
         });
         self.torn.as_ref()
     }
 
-    /// Loses everything that is written and not durable, and every sync that has not finished.
-    pub(crate) fn forget_unsynced(&mut self) {
-        self.written.clear();
-        self.entries.clear();
-        self.snapshots.clear();
-        self.keeping.clear();
-        self.to_keep = None;
+    /// Discards all unsynced records and all syncs in progress.
+    pub(crate) fn discard_unsynced(&mut self) {
+        self.unsynced_records.clear();
+        self.unsynced_entries.clear();
+        self.unsynced_snapshots.clear();
+        self.unsynced_metadata.clear();
+        self.staged_metadata = None;
         self.syncs.clear();
-        self.covered = 0;
-        (self.busy_until, self.late) = (0, 0);
-        (self.written_covered, self.written_last) = (self.snapshot.last_index, self.last_index());
+        self.records_in_sync = 0;
+        (self.busy_until, self.stalled_syncs) = (0, 0);
+        (self.written_snapshot_index, self.written_last_index) =
+            (self.snapshot.last_index, self.last_index());
     }
 }
 
@@ -463,7 +469,7 @@ fn reject_write(from: Index, first: Index, next: Index) -> ! {
         _ if from < first => "overlaps the snapshot",
         _ => "leaves a gap",
     };
-    breach(format_args!(
+    contract_violation(format_args!(
         "a log write at index {from} {problem}; it must start at an index from {first} to {next}"
     ))
 }

@@ -7,11 +7,11 @@ impl Disk {
     /// The log after the snapshot, as it will be once every written record is durable.
     pub(crate) fn written_log(&self) -> Vec<Entry> {
         let mut copy = Self { snapshot: self.snapshot, log: self.log.clone(), ..Self::default() };
-        self.entries.iter().for_each(|entry| copy.entries.push(*entry));
-        self.snapshots.iter().for_each(|snapshot| copy.snapshots.push(*snapshot));
-        for record in self.written.iter() {
-            copy.written.push(*record);
-            copy.land();
+        self.unsynced_entries.iter().for_each(|entry| copy.unsynced_entries.push(*entry));
+        self.unsynced_snapshots.iter().for_each(|snapshot| copy.unsynced_snapshots.push(*snapshot));
+        for record in self.unsynced_records.iter() {
+            copy.unsynced_records.push(*record);
+            copy.persist_next_record();
         }
         copy.log
     }

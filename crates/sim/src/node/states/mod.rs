@@ -1,17 +1,17 @@
-//! The states of all nodes' state machines. States that agree are stored once.
+//! The state machines of all nodes, with identical states stored only once.
 //!
-//! Replicas apply the same commands in the same order, so nearly every state that a node reaches is one that another
-//! node has reached before. The check of State Machine Safety remembers which command was applied first at each index,
-//! and its result. These indexes form a line, and one complete machine stands at the end of it. A node that applies the
-//! same commands needs only a position on this line and no machine of its own. That includes a node that applies its
-//! log again after a crash. A node that applies anything else gets a machine of its own. So does a node that must read
-//! a state which the end of the line has already passed. Without checks there is no line, and every node has its own
-//! machine.
+//! Nodes apply the same commands in the same order, so nearly every state that a node reaches has
+//! been reached by another node before. The State Machine Safety check records the first command
+//! applied at each index, and its result. This is the canonical sequence, and one full state
+//! machine is kept at its tip. A node that follows the sequence, also when replaying its log after
+//! a crash, needs only an index into it. A node gets its own machine if it applies anything else,
+//! or if it must read a state behind the tip. With checks disabled there is no canonical sequence,
+//! and every node has its own machine.
 //!
-//! This is invisible from outside: the tests compare it with one machine for each node.
+//! The sharing is not observable: the tests compare it against one machine per node.
 
-use crate::contract_types::{Snapshot, StateName, breach};
-use crate::node::state_machine::{Last, Machine};
+use crate::contract_types::{Snapshot, StateName, contract_violation};
+use crate::node::state_machine::{AppliedRequest, StateMachine};
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 use std::ops::RangeInclusive;
@@ -21,104 +21,103 @@ use whitewater_check::types::{Command, Index, NodeId};
 
 /// The states of all nodes.
 #[derive(Debug, Default)]
-pub(crate) struct States {
-    /// The machine at the end of the line. It has applied the first applied command of each index up to there.
-    end: Machine,
-    places: Vec<Place>,
-    /// The captured states, by name.
-    captured: Vec<Captured>,
-    /// What systems have attached to captured states, by name.
+pub(crate) struct StateMachines {
+    /// The machine at the tip of the canonical sequence.
+    canonical: StateMachine,
+    nodes: Vec<NodeState>,
+    /// The captured states, indexed by handle.
+    captured: Vec<CapturedState>,
+    /// The bytes that the system has attached to captured states.
     attached: BTreeMap<StateName, Box<[u8]>>,
     /// The captured states that a snapshot may label with an index before their trailing no-ops.
     pub ignoring_no_ops: BTreeSet<StateName>,
 }
 
-/// A captured state.
 #[derive(Debug)]
-enum Captured {
-    /// A state on the line, which its index identifies.
-    OnTheLine(State),
-    /// The state of a node that had left the line.
-    Apart(Box<Machine>),
+enum CapturedState {
+    /// A state in the canonical sequence, identified by its index.
+    Canonical(State),
+    /// A full copy of the state of a node that had diverged.
+    Diverged(Box<StateMachine>),
 }
 
 /// The state of one node.
 #[derive(Debug, Default)]
-struct Place {
-    /// Whether the node has left the line.
-    apart: bool,
-    /// The node's own machine. On the line only its index and its hash are valid.
-    machine: Machine,
+struct NodeState {
+    /// Whether the node has left the canonical sequence.
+    diverged: bool,
+    /// The node's own machine. Unless it has diverged, only the index and the hash are valid.
+    machine: StateMachine,
 }
 
-/// What a node gets from applying a command.
+/// The outcome of applying a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Outcome {
-    /// What the state machine answers.
+pub(crate) struct ApplyOutcome {
+    /// The result returned to the client.
     pub result: Value,
     /// The hash of the state after it.
     pub hash: u64,
 }
 
-impl States {
+impl StateMachines {
     /// Puts `nodes` nodes into the initial state. Keeps the memory.
     pub(crate) fn reset(&mut self, nodes: usize) {
-        self.end.reset();
-        self.places.resize_with(nodes, Place::default);
-        self.places.iter_mut().for_each(Place::reset);
+        self.canonical.reset();
+        self.nodes.resize_with(nodes, NodeState::default);
+        self.nodes.iter_mut().for_each(NodeState::reset);
         self.captured.clear();
         self.attached.clear();
         self.ignoring_no_ops.clear();
     }
 
-    /// Returns a new name. It stands for the initial state until a state is captured under it.
-    pub(crate) fn name(&mut self) -> StateName {
-        self.captured.push(Captured::OnTheLine(State { applied: 0, hash: 0 }));
+    /// Returns a new handle, which refers to the initial state until a state is captured under it.
+    pub(crate) fn new_handle(&mut self) -> StateName {
+        self.captured.push(CapturedState::Canonical(State { applied: 0, hash: 0 }));
         StateName(self.captured.len() as u64 - 1)
     }
 
-    /// Captures the state of a node under a name. On the line this needs no copy.
-    pub(crate) fn capture(&mut self, node: NodeId, name: StateName) {
-        let Place { apart, machine } = &self.places[node.slot()];
-        self.captured[name.0 as usize] = match apart {
-            true => Captured::Apart(Box::new(machine.clone())),
-            false => Captured::OnTheLine(machine.state()),
+    /// Captures a node's state under a handle. Only a diverged state is copied.
+    pub(crate) fn capture(&mut self, node: NodeId, handle: StateName) {
+        let NodeState { diverged, machine } = &self.nodes[node.slot()];
+        self.captured[handle.0 as usize] = match diverged {
+            true => CapturedState::Diverged(Box::new(machine.clone())),
+            false => CapturedState::Canonical(machine.state()),
         };
     }
 
-    /// Attaches bytes to a name.
+    /// Attaches bytes to a captured state.
     ///
     /// # Panics
     ///
-    /// If there is no such name. That is a mistake of the system under test.
-    pub(crate) fn attach(&mut self, name: StateName, bytes: &[u8]) {
-        if name.0 as usize >= self.captured.len() {
-            reject_name(name);
+    /// If the handle is unknown, which is a bug in the system under test.
+    pub(crate) fn attach(&mut self, handle: StateName, bytes: &[u8]) {
+        if handle.0 as usize >= self.captured.len() {
+            reject_handle(handle);
         }
-        self.attached.insert(name, bytes.into());
+        self.attached.insert(handle, bytes.into());
     }
 
-    /// The bytes that are attached to a name.
-    pub(crate) fn attached(&self, name: StateName) -> &[u8] {
-        self.attached.get(&name).map_or(&[], |bytes| bytes)
+    /// The bytes attached to a captured state.
+    pub(crate) fn attached(&self, handle: StateName) -> &[u8] {
+        self.attached.get(&handle).map_or(&[], |bytes| bytes)
     }
 
     /// Puts a node into a captured state, and returns that state.
     ///
     /// # Panics
     ///
-    /// If there is no such name. That is a mistake of the system under test.
-    pub(crate) fn restore(&mut self, node: NodeId, name: StateName) -> State {
-        let state = self.state_named(name);
-        let Place { apart, machine } = &mut self.places[node.slot()];
-        match &self.captured[name.0 as usize] {
-            Captured::OnTheLine(State { applied, hash }) => {
+    /// If the handle is unknown, which is a bug in the system under test.
+    pub(crate) fn restore(&mut self, node: NodeId, handle: StateName) -> State {
+        let state = self.captured_state(handle);
+        let NodeState { diverged, machine } = &mut self.nodes[node.slot()];
+        match &self.captured[handle.0 as usize] {
+            CapturedState::Canonical(State { applied, hash }) => {
                 machine.reset();
-                (*apart, machine.applied, machine.hash) = (false, *applied, *hash);
+                (*diverged, machine.applied, machine.hash) = (false, *applied, *hash);
             }
-            Captured::Apart(other) => {
+            CapturedState::Diverged(other) => {
                 machine.clone_from(other);
-                *apart = true;
+                *diverged = true;
             }
         }
         state
@@ -126,8 +125,8 @@ impl States {
 
     /// The state in a snapshot. If it ignores no-ops, it takes the snapshot's lower index and keeps its hash,
     /// so the checkers still reject it if a later command has changed it.
-    pub(crate) fn state_in(&self, snapshot: Snapshot) -> State {
-        let mut state = self.state_named(snapshot.state);
+    pub(crate) fn snapshot_state(&self, snapshot: Snapshot) -> State {
+        let mut state = self.captured_state(snapshot.state);
         if self.ignoring_no_ops.contains(&snapshot.state) && (snapshot.last_index > 0 || state.hash == 0) {
             state.applied = state.applied.min(snapshot.last_index);
         }
@@ -136,79 +135,78 @@ impl States {
 
     /// Puts a node into the state in a snapshot, and returns that state.
     pub(crate) fn restore_snapshot(&mut self, node: NodeId, snapshot: Snapshot) -> State {
-        let state = State { applied: self.state_in(snapshot).applied, ..self.restore(node, snapshot.state) };
-        self.places[node.slot()].machine.applied = state.applied;
+        let state =
+            State { applied: self.snapshot_state(snapshot).applied, ..self.restore(node, snapshot.state) };
+        self.nodes[node.slot()].machine.applied = state.applied;
         state
     }
 
-    /// The state that was captured under a name.
+    /// The state captured under a handle.
     ///
     /// # Panics
     ///
-    /// As [`States::restore`] does.
-    pub(crate) fn state_named(&self, name: StateName) -> State {
-        match usize::try_from(name.0).ok().and_then(|place| self.captured.get(place)) {
-            Some(Captured::OnTheLine(state)) => *state,
-            Some(Captured::Apart(machine)) => machine.state(),
-            None => reject_name(name),
+    /// As [`StateMachines::restore`] does.
+    pub(crate) fn captured_state(&self, handle: StateName) -> State {
+        match usize::try_from(handle.0).ok().and_then(|index| self.captured.get(index)) {
+            Some(CapturedState::Canonical(state)) => *state,
+            Some(CapturedState::Diverged(machine)) => machine.state(),
+            None => reject_handle(handle),
         }
     }
 
-    /// Puts a node back to the start of the line, because its memory is lost.
-    pub(crate) fn lose(&mut self, node: NodeId) {
-        self.places[node.slot()].reset();
+    /// Resets a node to the initial state after it has lost its memory.
+    pub(crate) fn reset_node(&mut self, node: NodeId) {
+        self.nodes[node.slot()].reset();
     }
 
-    /// The names of all captured states.
-    pub(crate) fn names(&self) -> impl Iterator<Item = StateName> {
+    pub(crate) fn handles(&self) -> impl Iterator<Item = StateName> {
         (0..self.captured.len() as u64).map(StateName)
     }
 
     /// The last index that a node has applied, and the hash of its state.
     pub(crate) fn state(&self, node: NodeId) -> State {
-        self.places[node.slot()].machine.state()
+        self.nodes[node.slot()].machine.state()
     }
 
     /// The hash of a node's state.
     pub(crate) fn hash(&self, node: NodeId) -> u64 {
-        self.places[node.slot()].machine.hash
+        self.nodes[node.slot()].machine.hash
     }
 
     /// Returns true if two nodes have applied the same commands.
     pub(crate) fn agree(&self, a: NodeId, b: NodeId) -> bool {
-        self.places[a.slot()].machine == self.places[b.slot()].machine
+        self.nodes[a.slot()].machine == self.nodes[b.slot()].machine
     }
 
-    /// Applies the first of these commands on a node, as long as other nodes have applied the same ones at the same
-    /// indexes. Calls `each` with every one of them and the hash of the state after it. Returns the range of their
-    /// indexes, or `None` if there were none.
+    /// Fast path: applies leading `commands` for as long as they match the canonical sequence. Calls
+    /// `on_apply` with each one and the resulting state hash. Returns the range of applied indexes, if any.
     #[inline]
-    pub(crate) fn follow(
+    pub(crate) fn apply_canonical(
         &mut self,
         node: NodeId,
         commands: &mut Peekable<impl Iterator<Item = (Index, Option<Command>)>>,
         checks: &Checks,
-        mut each: impl FnMut(Index, Option<Command>, u64),
+        mut on_apply: impl FnMut(Index, Option<Command>, u64),
     ) -> Option<RangeInclusive<Index>> {
-        let Place { apart, machine } = &mut self.places[node.slot()];
-        let end = if *apart { 0 } else { self.end.applied };
+        let NodeState { diverged, machine } = &mut self.nodes[node.slot()];
+        let canonical_applied = if *diverged { 0 } else { self.canonical.applied };
         let (before, mut applied) = (machine.applied, machine.applied);
-        while applied < end {
+        while applied < canonical_applied {
             let index = applied + 1;
-            let Some(first) = checks.first_applied(index) else { break };
-            if commands.next_if_eq(&(index, first.command)).is_none() {
+            let Some(canonical_entry) = checks.first_applied(index) else { break };
+            if commands.next_if_eq(&(index, canonical_entry.command)).is_none() {
                 break;
             }
-            each(index, first.command, first.state_hash);
-            (applied, machine.hash) = (index, first.state_hash);
+            on_apply(index, canonical_entry.command, canonical_entry.state_hash);
+            (applied, machine.hash) = (index, canonical_entry.state_hash);
         }
         machine.applied = applied;
         (before < applied).then(|| before + 1..=applied)
     }
 
-    /// Applies the entry at `index`, which `follow` has left over, as [`Machine::apply`] does. The caller reports it to
-    /// the checks afterwards. At the end of the line the line grows, unless no client has asked for the command yet: a
-    /// client may still do that, and then the command changes the state.
+    /// Slow path: applies an entry that `apply_canonical` did not consume, as [`StateMachine::apply`] does. The caller
+    /// then reports it to the checker. At the tip, this extends the canonical sequence, unless no client
+    /// has issued the command yet: one may still do so, and the command would then change the state.
     #[inline(never)]
     pub(crate) fn apply(
         &mut self,
@@ -216,74 +214,81 @@ impl States {
         index: Index,
         command: Option<Command>,
         checks: &Checks,
-    ) -> Outcome {
-        let asked = asked(command, checks);
-        let Self { end, places, .. } = self;
-        let Place { apart, machine } = &mut places[node.slot()];
-        let first = machine.applied == end.applied && checks.last_applied() == end.applied;
-        let grows =
-            first && end.applied.checked_add(1) == Some(index) && asked.is_some() == command.is_some();
-        if !*apart && grows {
-            let result = end.apply(index, asked);
-            (machine.applied, machine.hash) = (index, end.hash);
-            return Outcome { result, hash: end.hash };
+    ) -> ApplyOutcome {
+        let request = with_operation(command, checks);
+        let Self { canonical, nodes, .. } = self;
+        let NodeState { diverged, machine } = &mut nodes[node.slot()];
+        let is_at_tip = machine.applied == canonical.applied && checks.last_applied() == canonical.applied;
+        let extends_canonical = is_at_tip
+            && canonical.applied.checked_add(1) == Some(index)
+            && request.is_some() == command.is_some();
+        if !*diverged && extends_canonical {
+            let result = canonical.apply(index, request);
+            (machine.applied, machine.hash) = (index, canonical.hash);
+            return ApplyOutcome { result, hash: canonical.hash };
         }
-        let machine = self.part(node, checks);
-        let result = machine.apply(index, asked);
-        Outcome { result, hash: machine.hash }
+        let machine = self.diverge(node, checks);
+        let result = machine.apply(index, request);
+        ApplyOutcome { result, hash: machine.hash }
     }
 
-    /// A node applies `command` at `index`, as [`Machine::apply_always`] does.
+    /// A node applies `command` at `index`, as [`StateMachine::apply_always`] does.
     pub(crate) fn apply_always(
         &mut self,
         node: NodeId,
         index: Index,
         (command, operation): (Command, Operation),
         checks: &Checks,
-    ) -> Outcome {
-        let machine = self.part(node, checks);
+    ) -> ApplyOutcome {
+        let machine = self.diverge(node, checks);
         let result = machine.apply_always(index, command, operation);
-        Outcome { result, hash: machine.hash }
+        ApplyOutcome { result, hash: machine.hash }
     }
 
     /// Returns true if `command`, or a later one of its session, took effect on a node.
-    pub(crate) fn took_effect(&mut self, node: NodeId, command: Command, checks: &Checks) -> bool {
-        self.whole(node, checks).took_effect(command)
+    pub(crate) fn has_applied(&mut self, node: NodeId, command: Command, checks: &Checks) -> bool {
+        self.full_machine(node, checks).has_applied(command)
     }
 
-    /// How `command` took effect on a node, if it is the last command of its session that did.
-    pub(crate) fn outcome(&mut self, node: NodeId, command: Command, checks: &Checks) -> Option<Last> {
-        self.whole(node, checks).outcome(command)
+    /// The index and result of `command` on a node, if it is the last applied one of its session.
+    pub(crate) fn outcome(
+        &mut self,
+        node: NodeId,
+        command: Command,
+        checks: &Checks,
+    ) -> Option<AppliedRequest> {
+        self.full_machine(node, checks).outcome(command)
     }
 
     /// What reading the key of `operation` on a node returns now, and the last index that this includes.
     pub(crate) fn read(&mut self, node: NodeId, operation: Operation, checks: &Checks) -> (Value, Index) {
-        let machine = self.whole(node, checks);
+        let machine = self.full_machine(node, checks);
         (machine.read(operation), machine.applied)
     }
 
-    /// The complete machine with the state of a node.
-    fn whole(&mut self, node: NodeId, checks: &Checks) -> &Machine {
-        let place = &self.places[node.slot()];
-        match !place.apart && place.machine.applied == self.end.applied {
-            true => &self.end,
-            false => self.part(node, checks),
+    /// A fully materialized machine with the node's state.
+    fn full_machine(&mut self, node: NodeId, checks: &Checks) -> &StateMachine {
+        let node_state = &self.nodes[node.slot()];
+        match !node_state.diverged && node_state.machine.applied == self.canonical.applied {
+            true => &self.canonical,
+            false => self.diverge(node, checks),
         }
     }
 
     /// Gives a node a machine of its own, unless it has one.
-    fn part(&mut self, node: NodeId, checks: &Checks) -> &mut Machine {
-        let Self { end, places, .. } = self;
-        let Place { apart, machine } = &mut places[node.slot()];
-        if !std::mem::replace(apart, true) {
-            if machine.applied == end.applied {
-                *machine = end.clone();
+    fn diverge(&mut self, node: NodeId, checks: &Checks) -> &mut StateMachine {
+        let Self { canonical, nodes, .. } = self;
+        let NodeState { diverged, machine } = &mut nodes[node.slot()];
+        if !std::mem::replace(diverged, true) {
+            if machine.applied == canonical.applied {
+                *machine = canonical.clone();
             } else {
+                // The node is behind the tip, so rebuild its state by replaying the canonical prefix.
                 let applied = machine.applied;
                 machine.reset();
                 for index in 1..=applied {
                     let command = checks.first_applied(index).and_then(|first| first.command);
-                    machine.apply(index, asked(command, checks));
+                    machine.apply(index, with_operation(command, checks));
                 }
             }
         }
@@ -291,23 +296,26 @@ impl States {
     }
 }
 
-impl Place {
-    /// Goes to the start of the line, where nothing is applied.
+impl NodeState {
+    /// Returns to the initial state, at the start of the canonical sequence.
     fn reset(&mut self) {
-        self.apart = false;
+        self.diverged = false;
         self.machine.reset();
     }
 }
 
-/// A command with its operation. `None` for an entry without a command, and for a command that no client has asked for.
-fn asked(command: Option<Command>, checks: &Checks) -> Option<(Command, Operation)> {
+/// Pairs a command with its operation. `None` for a no-op, or if no client issued the command.
+fn with_operation(command: Option<Command>, checks: &Checks) -> Option<(Command, Operation)> {
     let command = command?;
     Some((command, checks.operation(command)?))
 }
 
 /// Fails the step: the system used a state handle that the simulator never issued.
-fn reject_name(name: StateName) -> ! {
-    breach(format_args!("unknown snapshot state {}; use a `StateName` returned by `capture`", name.0))
+fn reject_handle(handle: StateName) -> ! {
+    contract_violation(format_args!(
+        "unknown snapshot state {}; use a `StateName` returned by `capture`",
+        handle.0
+    ))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Compares the states with one machine for each node.
+//! Compares the shared state machines with a model that has one machine per node.
 
 use super::*;
 use proptest::prelude::*;
@@ -7,67 +7,67 @@ use whitewater_check::types::At;
 
 /// An action on the states.
 #[derive(Clone, Copy, Debug)]
-enum Deed {
-    /// The client of this session asks for its next command.
-    Ask(u32),
-    /// A node applies the entries that the cluster has agreed on, at this many indexes.
-    Follow(u8, u64),
-    /// A node applies this command at an index that is this far from the next one.
-    Stray(u8, Command, i64),
+enum Step {
+    /// The client of this session issues its next command.
+    Invoke(u32),
+    /// A node applies this many entries that the cluster has agreed on.
+    ApplyAgreed(u8, u64),
+    /// A node applies this command at the given offset from its next index.
+    ApplyDivergent(u8, Command, i64),
     /// A node applies a no-op at the next index.
     NoOp(u8),
     /// A node applies this command at the next index, even if its session says that it took effect before.
-    Always(u8, Command),
+    ApplyAlways(u8, Command),
     /// A node crashes.
-    Lose(u8),
-    /// A node is asked for a stored value, and for the result of this command.
-    Observation(u8, Command),
-    /// A new name is made, and the state of this node, if any, is captured under it.
-    Name(Option<u8>),
-    /// The state of a node is captured under a name that exists already.
+    Crash(u8),
+    /// Reads a stored value and this command's result from a node.
+    Read(u8, Command),
+    /// Creates a handle and captures the state of this node, if any, under it.
+    NewHandle(Option<u8>),
+    /// Captures a node's state under an existing handle.
     Capture(u8, prop::sample::Index),
-    /// A node is put into the state of one of the names.
+    /// Restores a node from an existing handle.
     Restore(u8, prop::sample::Index),
 }
 
-fn deed() -> impl Strategy<Value = Deed> {
+fn any_op() -> impl Strategy<Value = Step> {
     let node = || 0_u8..3;
     let command = || (0_u32..3, 1_u64..5).prop_map(|(client, serial)| Command::new(client, serial));
     prop_oneof![
-        4 => (0_u32..3).prop_map(Deed::Ask),
-        24 => (node(), 1_u64..5).prop_map(|(node, count)| Deed::Follow(node, count)),
-        1 => (node(), command(), -2_i64..3).prop_map(|(node, command, by)| Deed::Stray(node, command, by)),
-        1 => node().prop_map(Deed::NoOp),
-        1 => (node(), command()).prop_map(|(node, command)| Deed::Always(node, command)),
-        2 => node().prop_map(Deed::Lose),
-        2 => (node(), command()).prop_map(|(node, command)| Deed::Observation(node, command)),
-        2 => prop::option::weighted(0.8, node()).prop_map(Deed::Name),
-        1 => (node(), any::<prop::sample::Index>()).prop_map(|(node, name)| Deed::Capture(node, name)),
-        3 => (node(), any::<prop::sample::Index>()).prop_map(|(node, name)| Deed::Restore(node, name)),
+        4 => (0_u32..3).prop_map(Step::Invoke),
+        24 => (node(), 1_u64..5).prop_map(|(node, count)| Step::ApplyAgreed(node, count)),
+        1 => (node(), command(), -2_i64..3).prop_map(|(node, command, offset)| Step::ApplyDivergent(node, command, offset)),
+        1 => node().prop_map(Step::NoOp),
+        1 => (node(), command()).prop_map(|(node, command)| Step::ApplyAlways(node, command)),
+        2 => node().prop_map(Step::Crash),
+        2 => (node(), command()).prop_map(|(node, command)| Step::Read(node, command)),
+        2 => prop::option::weighted(0.8, node()).prop_map(Step::NewHandle),
+        1 => (node(), any::<prop::sample::Index>()).prop_map(|(node, handle)| Step::Capture(node, handle)),
+        3 => (node(), any::<prop::sample::Index>()).prop_map(|(node, handle)| Step::Restore(node, handle)),
     ]
 }
 
-/// The states under test, and beside them one machine for each node and each name.
-struct Bench {
-    states: States,
-    machines: Vec<Machine>,
-    captured: Vec<(StateName, Machine)>,
+/// The implementation under test, and a model with one machine per node and per handle.
+struct Harness {
+    states: StateMachines,
+    machines: Vec<StateMachine>,
+    captured: Vec<(StateName, StateMachine)>,
     checks: Checks,
-    checked: bool,
+    checks_enabled: bool,
     serials: [u64; 3],
 }
 
-impl Bench {
-    /// Starts a run in the memory of another one.
-    fn new(checked: bool, mut states: States) -> Self {
+impl Harness {
+    /// Starts a run that reuses the allocations of `states`.
+    fn new(checks_enabled: bool, mut states: StateMachines) -> Self {
         let mut checks = Checks::new();
         states.reset(3);
         checks.reset(3);
-        let machines = vec![Machine::default(); 3];
-        Self { states, machines, captured: Vec::new(), checks, checked, serials: [0; 3] }
+        let machines = vec![StateMachine::default(); 3];
+        Self { states, machines, captured: Vec::new(), checks, checks_enabled, serials: [0; 3] }
     }
 
-    fn ask(&mut self, client: u32) {
+    fn invoke(&mut self, client: u32) {
         let serial = &mut self.serials[client as usize];
         *serial += 1;
         let command = Command::new(client, *serial);
@@ -82,114 +82,126 @@ impl Bench {
         At { node: NodeId(node), ..At::default() }
     }
 
-    fn told(&mut self, node: u8, index: Index, command: Option<Command>, outcome: Outcome, result: Value) {
-        let own = &self.machines[usize::from(node)];
-        assert_eq!(outcome, Outcome { result, hash: own.hash });
-        if self.checked {
-            self.checks.applied(Self::at(node), index, command, result, own.hash);
+    fn check_applied(
+        &mut self,
+        node: u8,
+        index: Index,
+        command: Option<Command>,
+        outcome: ApplyOutcome,
+        result: Value,
+    ) {
+        let model = &self.machines[usize::from(node)];
+        assert_eq!(outcome, ApplyOutcome { result, hash: model.hash });
+        if self.checks_enabled {
+            self.checks.applied(Self::at(node), index, command, result, model.hash);
         }
     }
 
-    /// Applies commands as the world does.
+    /// Applies commands the way the simulator does: fast path first, then one by one.
     fn apply(&mut self, node: u8, commands: &[(Index, Option<Command>)]) {
-        let mut left = commands.iter().copied().peekable();
-        let mut again = Vec::new();
-        let followed = self.states.follow(NodeId(node), &mut left, &self.checks, |index, command, hash| {
-            again.push(((index, command), hash));
-        });
-        let (first, last) = (again.first(), again.last());
-        assert_eq!(followed, first.zip(last).map(|(((first, _), _), ((last, _), _))| *first..=*last));
-        for (&(told, hash), &(index, command)) in again.iter().zip(commands) {
-            let own = &mut self.machines[usize::from(node)];
-            let result = own.apply(index, asked(command, &self.checks));
-            assert_eq!((told, hash), ((index, command), own.hash));
+        let mut remaining = commands.iter().copied().peekable();
+        let mut reapplied = Vec::new();
+        let reapplied_range = self.states.apply_canonical(
+            NodeId(node),
+            &mut remaining,
+            &self.checks,
+            |index, command, hash| {
+                reapplied.push(((index, command), hash));
+            },
+        );
+        let (first, last) = (reapplied.first(), reapplied.last());
+        assert_eq!(reapplied_range, first.zip(last).map(|(((first, _), _), ((last, _), _))| *first..=*last));
+        for (&(reported, hash), &(index, command)) in reapplied.iter().zip(commands) {
+            let model = &mut self.machines[usize::from(node)];
+            let result = model.apply(index, with_operation(command, &self.checks));
+            assert_eq!((reported, hash), ((index, command), model.hash));
             assert_eq!(self.checks.first_applied(index).map(|first| first.result), Some(result));
         }
-        if let Some(indexes) = followed {
+        if let Some(indexes) = reapplied_range {
             self.checks.applied_again(Self::at(node), indexes);
         }
-        for (index, command) in left {
-            let result = self.machines[usize::from(node)].apply(index, asked(command, &self.checks));
+        for (index, command) in remaining {
+            let result = self.machines[usize::from(node)].apply(index, with_operation(command, &self.checks));
             let outcome = self.states.apply(NodeId(node), index, command, &self.checks);
-            self.told(node, index, command, outcome, result);
+            self.check_applied(node, index, command, outcome, result);
         }
     }
 
-    fn always(&mut self, node: u8, command: Command) {
-        let Some(asked) = asked(Some(command), &self.checks) else { return };
-        let index = self.next(node);
-        let result = self.machines[usize::from(node)].apply_always(index, asked.0, asked.1);
-        let outcome = self.states.apply_always(NodeId(node), index, asked, &self.checks);
-        self.told(node, index, Some(command), outcome, result);
+    fn apply_always(&mut self, node: u8, command: Command) {
+        let Some(request) = with_operation(Some(command), &self.checks) else { return };
+        let index = self.next_index(node);
+        let result = self.machines[usize::from(node)].apply_always(index, request.0, request.1);
+        let outcome = self.states.apply_always(NodeId(node), index, request, &self.checks);
+        self.check_applied(node, index, Some(command), outcome, result);
     }
 
-    fn next(&self, node: u8) -> Index {
+    fn next_index(&self, node: u8) -> Index {
         self.machines[usize::from(node)].applied.wrapping_add(1)
     }
 
-    fn look(&mut self, node: u8, command: Command) {
-        let (own, node) = (&self.machines[usize::from(node)], NodeId(node));
+    fn check_read(&mut self, node: u8, command: Command) {
+        let (model, node) = (&self.machines[usize::from(node)], NodeId(node));
         let get = Operation::Get { key: command.client() % 2 };
-        assert_eq!(self.states.read(node, get, &self.checks), (own.read(get), own.applied));
-        assert_eq!(self.states.outcome(node, command, &self.checks), own.outcome(command));
+        assert_eq!(self.states.read(node, get, &self.checks), (model.read(get), model.applied));
+        assert_eq!(self.states.outcome(node, command, &self.checks), model.outcome(command));
     }
 
-    fn name(&mut self, node: Option<u8>) {
-        let name = self.states.name();
-        assert_eq!(name, StateName(self.captured.len() as u64), "names are counted in every run");
-        self.captured.push((name, Machine::default()));
+    fn new_handle(&mut self, node: Option<u8>) {
+        let handle = self.states.new_handle();
+        assert_eq!(handle, StateName(self.captured.len() as u64), "names are counted in every run");
+        self.captured.push((handle, StateMachine::default()));
         node.into_iter().for_each(|node| self.capture(node, self.captured.len() - 1));
     }
 
-    fn capture(&mut self, node: u8, name: usize) {
-        let (name, machine) = &mut self.captured[name];
+    fn capture(&mut self, node: u8, handle: usize) {
+        let (handle, machine) = &mut self.captured[handle];
         machine.clone_from(&self.machines[usize::from(node)]);
-        self.states.capture(NodeId(node), *name);
+        self.states.capture(NodeId(node), *handle);
     }
 
-    fn restore(&mut self, node: u8, name: usize) {
-        let (name, machine) = &self.captured[name];
-        let State { applied, hash } = self.states.restore(NodeId(node), *name);
+    fn restore(&mut self, node: u8, handle: usize) {
+        let (handle, machine) = &self.captured[handle];
+        let State { applied, hash } = self.states.restore(NodeId(node), *handle);
         assert_eq!((applied, hash), (machine.applied, machine.hash));
         self.machines[usize::from(node)].clone_from(machine);
     }
 
     /// The command that was or will be applied first at an index.
-    fn agreed(&self, index: Index) -> Option<Command> {
+    fn agreed_command(&self, index: Index) -> Option<Command> {
         let (client, serial) = (index as u32 % 3, self.serials[index as usize % 3]);
         let command = (serial > 0).then(|| Command::new(client, serial));
         self.checks.first_applied(index).map_or(command, |first| first.command)
     }
 
-    fn does(&mut self, deed: Deed) {
-        match deed {
-            Deed::Ask(client) => self.ask(client),
-            Deed::Follow(node, count) => {
-                // An earlier `Stray` may have reached the highest index that exists.
-                let indexes = (0..count).map(|n| self.next(node).wrapping_add(n));
-                let commands: Vec<_> = indexes.map(|index| (index, self.agreed(index))).collect();
+    fn execute(&mut self, op: Step) {
+        match op {
+            Step::Invoke(client) => self.invoke(client),
+            Step::ApplyAgreed(node, count) => {
+                // An earlier `ApplyDivergent` may have reached the highest index that exists.
+                let indexes = (0..count).map(|offset| self.next_index(node).wrapping_add(offset));
+                let commands: Vec<_> = indexes.map(|index| (index, self.agreed_command(index))).collect();
                 self.apply(node, &commands);
             }
-            Deed::Stray(node, command, by) => {
-                self.apply(node, &[(self.next(node).wrapping_add_signed(by), Some(command))]);
+            Step::ApplyDivergent(node, command, offset) => {
+                self.apply(node, &[(self.next_index(node).wrapping_add_signed(offset), Some(command))]);
             }
-            Deed::NoOp(node) => self.apply(node, &[(self.next(node), None)]),
-            Deed::Always(node, command) => self.always(node, command),
-            Deed::Lose(node) => {
+            Step::NoOp(node) => self.apply(node, &[(self.next_index(node), None)]),
+            Step::ApplyAlways(node, command) => self.apply_always(node, command),
+            Step::Crash(node) => {
                 self.machines[usize::from(node)].reset();
-                self.states.lose(NodeId(node));
+                self.states.reset_node(NodeId(node));
             }
-            Deed::Observation(node, command) => self.look(node, command),
-            Deed::Name(node) => self.name(node),
-            Deed::Capture(node, name) if !self.captured.is_empty() => {
-                let name = name.index(self.captured.len());
-                self.capture(node, name);
+            Step::Read(node, command) => self.check_read(node, command),
+            Step::NewHandle(node) => self.new_handle(node),
+            Step::Capture(node, handle) if !self.captured.is_empty() => {
+                let handle = handle.index(self.captured.len());
+                self.capture(node, handle);
             }
-            Deed::Restore(node, name) if !self.captured.is_empty() => {
-                let name = name.index(self.captured.len());
-                self.restore(node, name);
+            Step::Restore(node, handle) if !self.captured.is_empty() => {
+                let handle = handle.index(self.captured.len());
+                self.restore(node, handle);
             }
-            Deed::Capture(..) | Deed::Restore(..) => {}
+            Step::Capture(..) | Step::Restore(..) => {}
         }
     }
 }
@@ -201,21 +213,21 @@ proptest! {
 
     /// Compares the states with one machine for each node, with and without checks.
     #[test]
-    fn nobody_can_tell_that_states_are_shared(
-        checked: bool,
-        deeds in prop::collection::vec(deed(), 0..120),
-        again in 0_usize..120,
+    fn shared_states_behave_like_one_machine_per_node(
+        checks_enabled: bool,
+        ops in prop::collection::vec(any_op(), 0..120),
+        reset_at in 0_usize..120,
     ) {
-        let mut bench = Bench::new(checked, States::default());
-        for (at, deed) in deeds.into_iter().enumerate() {
-            if at == again {
-                bench = Bench::new(checked, bench.states);
+        let mut harness = Harness::new(checks_enabled, StateMachines::default());
+        for (i, op) in ops.into_iter().enumerate() {
+            if i == reset_at {
+                harness = Harness::new(checks_enabled, harness.states);
             }
-            bench.does(deed);
-            for (a, own) in (0..3).map(NodeId).zip(&bench.machines) {
-                prop_assert_eq!(bench.states.hash(a), own.hash);
-                for (b, other) in (0..3).map(NodeId).zip(&bench.machines) {
-                    prop_assert_eq!(bench.states.agree(a, b), own == other);
+            harness.execute(op);
+            for (a, model) in (0..3).map(NodeId).zip(&harness.machines) {
+                prop_assert_eq!(harness.states.hash(a), model.hash);
+                for (b, other) in (0..3).map(NodeId).zip(&harness.machines) {
+                    prop_assert_eq!(harness.states.agree(a, b), model == other);
                 }
             }
         }
@@ -224,35 +236,40 @@ proptest! {
 
 #[test]
 #[should_panic(expected = "unknown snapshot state 1")]
-fn a_name_that_was_never_given_is_no_state() {
-    let mut states = States::default();
+fn restoring_an_unknown_handle_panics() {
+    let mut states = StateMachines::default();
     states.reset(1);
-    states.name();
+    states.new_handle();
     states.restore(NodeId(0), StateName(1));
 }
 
 #[test]
-fn who_applies_the_same_has_nothing_of_its_own() {
-    let mut bench = Bench::new(true, States::default());
-    let sizes = |bench: &Bench| {
-        bench.states.places.iter().map(|place| (place.apart, place.machine.size())).collect::<Vec<_>>()
+fn node_on_canonical_sequence_stores_no_state_copy() {
+    let mut harness = Harness::new(true, StateMachines::default());
+    let sizes = |harness: &Harness| {
+        harness
+            .states
+            .nodes
+            .iter()
+            .map(|node_state| (node_state.diverged, node_state.machine.size()))
+            .collect::<Vec<_>>()
     };
     for index in 1..=6 {
-        bench.ask(index % 3);
-        (0..3).for_each(|node| bench.does(Deed::Follow(node, 1)));
+        harness.invoke(index % 3);
+        (0..3).for_each(|node| harness.execute(Step::ApplyAgreed(node, 1)));
     }
-    bench.does(Deed::Lose(2));
-    bench.does(Deed::Follow(2, 4));
-    assert_eq!(sizes(&bench), [(false, 0); 3]);
-    bench.does(Deed::NoOp(2));
-    assert!(sizes(&bench)[2].0 && sizes(&bench)[2].1 > 0, "it has left the line");
-    bench.does(Deed::Lose(2));
-    bench.does(Deed::Follow(2, 4));
-    assert_eq!(sizes(&bench)[2], (false, 0), "and comes back to it");
-    bench.does(Deed::Name(Some(2)));
-    bench.does(Deed::Follow(2, 2));
-    bench.restore(1, 0);
-    assert_eq!(sizes(&bench), [(false, 0); 3]);
-    let costs_no_copy = matches!(bench.states.captured[0], Captured::OnTheLine(_));
+    harness.execute(Step::Crash(2));
+    harness.execute(Step::ApplyAgreed(2, 4));
+    assert_eq!(sizes(&harness), [(false, 0); 3]);
+    harness.execute(Step::NoOp(2));
+    assert!(sizes(&harness)[2].0 && sizes(&harness)[2].1 > 0, "it has left the line");
+    harness.execute(Step::Crash(2));
+    harness.execute(Step::ApplyAgreed(2, 4));
+    assert_eq!(sizes(&harness)[2], (false, 0), "and comes back to it");
+    harness.execute(Step::NewHandle(Some(2)));
+    harness.execute(Step::ApplyAgreed(2, 2));
+    harness.restore(1, 0);
+    assert_eq!(sizes(&harness), [(false, 0); 3]);
+    let costs_no_copy = matches!(harness.states.captured[0], CapturedState::Canonical(_));
     assert!(costs_no_copy, "a state on the line");
 }

@@ -10,7 +10,7 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_scenario::plan::Direction;
 
-/// What a record says. Its time, step, cause and node are fields of the record.
+/// A decoded trace record. Its time, step, cause and node remain fields of the record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "each variant describes its fields")]
@@ -31,9 +31,9 @@ pub enum TraceEvent {
     Cut { message: TracedMessage },
     /// An incoming message was lost because its link was cut while it was in flight.
     Severed { message: TracedMessage },
-    /// An act dropped an outgoing message.
+    /// A scenario action dropped an outgoing message.
     Dropped { message: TracedMessage },
-    /// An act held an outgoing message.
+    /// A scenario action held an outgoing message.
     Held { message: TracedMessage },
     /// An incoming message was lost because the process was down.
     Missed { message: TracedMessage },
@@ -92,20 +92,20 @@ pub enum TraceEvent {
     Disk { state: DiskState },
     /// Messages of the node are held in this `direction`.
     Clogged { direction: Direction },
-    /// They are no longer held.
+    /// The node's messages are no longer held.
     Unclogged,
     /// The clock runs at this rate, after a jump of `ahead_ms` if that is not 0.
     ClockRate { parts_per_million: u32, ahead_ms: u32 },
     /// Links were cut, in addition to those that already are.
     Partitioned { partition: Partition },
-    /// A partition ended, and `remaining` others stay in force. `ended` is its position among those that
-    /// were in force, oldest first, or `None` if an act ended them all.
+    /// A partition ended, and `remaining` others stay active. `ended` is its position among the active
+    /// ones, oldest first, or `None` if an action ended them all.
     Healed { ended: Option<u32>, remaining: u32 },
     /// This number of held `messages` was released.
     Released { messages: u32 },
-    /// The act with this `number` in the timeline, counted from 1, was performed.
+    /// The timeline action with this `number`, counted from 1, was executed.
     Act { number: u32 },
-    /// The settle phase began, with `remaining` standing partitions.
+    /// The recovery phase began, with `remaining` permanent partitions.
     Settling { remaining: u32 },
     /// An administrator asked the node to transfer leadership.
     TransferAsked { to: NodeId },
@@ -139,7 +139,7 @@ impl TraceEvent {
         }
     }
 
-    /// The payload of that message.
+    /// The payload of the event's message.
     #[must_use]
     pub fn payload(self) -> Option<Payload> {
         self.message().map(|message| message.payload)
@@ -184,7 +184,7 @@ impl TraceEvent {
         }
     }
 
-    /// For an event that ends partitions, how many stay in force.
+    /// For an event that ends partitions, how many remain active.
     #[must_use]
     pub fn remaining_partitions(self) -> Option<u32> {
         match self {

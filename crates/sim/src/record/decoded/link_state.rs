@@ -6,7 +6,7 @@ use crate::record::trace::Record;
 use std::collections::BTreeSet;
 use whitewater_check::types::NodeId;
 
-/// The partitions in force at a point of a trace.
+/// The partitions that are active at a point in a trace.
 #[derive(Clone, Debug, Default)]
 pub struct LinkState {
     /// For each fault, oldest first, the position and the content of its records.
@@ -17,6 +17,7 @@ impl LinkState {
     /// The state after these records, which begin with the run. For a whole trace, use [`Self::apply`].
     #[must_use]
     pub fn after(records: &[Record]) -> Self {
+        // Nothing before the last complete heal matters.
         let start = records.iter().rposition(|record| record.event().remaining_partitions() == Some(0));
         let mut state = Self::default();
         for (position, record) in records.iter().enumerate().skip(start.unwrap_or(0)) {
@@ -42,7 +43,7 @@ impl LinkState {
         }
     }
 
-    /// The partitions in force, oldest first, each with the position of its record.
+    /// The active partitions, oldest first, each with the position of its record.
     pub fn partitions(&self) -> impl Iterator<Item = (usize, Partition)> {
         self.faults.iter().flatten().copied()
     }

@@ -1,4 +1,4 @@
-//! What the trace keeps of a message.
+//! The message fields that the trace records.
 
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Index, NodeId};

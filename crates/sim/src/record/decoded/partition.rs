@@ -8,7 +8,7 @@ use crate::net::network::{bridged, grouped, isolated, ring};
 use crate::record::trace::{Detail, Record, Shape};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Direction;
-use whitewater_scenario::text::nodes_of;
+use whitewater_scenario::text::nodes_in_mask;
 
 /// The bit of `term` that marks a further group of the partition in the previous record.
 const CONTINUES: u32 = 1 << 31;
@@ -18,7 +18,7 @@ const CONTINUES: u32 = 1 << 31;
 pub struct Partition {
     /// Its shape.
     pub shape: Shape,
-    /// The nodes that the shape names.
+    /// The nodes that define the shape, such as the isolated nodes or the bridge.
     pub nodes: u64,
     pub(super) continues: bool,
     grouping: u32,
@@ -36,12 +36,12 @@ impl Partition {
             a: nodes & 0xffff_ffff,
             b: nodes >> 32,
         };
-        let named = groups.iter().fold(0, |all, group| all | group);
-        if let Some(grouping) = pack(groups, named) {
-            return vec![detail(named, grouping)];
+        let listed_nodes = groups.iter().fold(0, |all, group| all | group);
+        if let Some(grouping) = pack(groups, listed_nodes) {
+            return vec![detail(listed_nodes, grouping)];
         }
-        let marks = std::iter::once(0).chain(std::iter::repeat(CONTINUES));
-        groups.iter().zip(marks).map(|(group, mark)| detail(*group, mark)).collect()
+        let flags = std::iter::once(0).chain(std::iter::repeat(CONTINUES));
+        groups.iter().zip(flags).map(|(group, flag)| detail(*group, flag)).collect()
     }
 
     pub(super) fn decode(shape: Shape, record: &Record) -> Self {
@@ -63,7 +63,7 @@ impl Partition {
             return groups;
         }
         let mut digits = self.grouping as usize;
-        for node in nodes_of(self.nodes) {
+        for node in nodes_in_mask(self.nodes) {
             let radix = groups.len() + 1;
             match groups.get_mut(digits % radix) {
                 Some(group) => *group |= node.bit(),
@@ -71,44 +71,46 @@ impl Partition {
             }
             digits /= radix;
         }
-        groups.extend(Some(self.cluster() & !self.nodes).filter(|rest| *rest != 0));
+        groups.extend(Some(self.all_nodes() & !self.nodes).filter(|rest| *rest != 0));
         groups
     }
 
     /// The links that it cuts, as sender and receiver.
     pub fn cut_links(self) -> impl Iterator<Item = (NodeId, NodeId)> {
-        let (groups, cluster, size) = (self.groups(), self.cluster(), self.last_node.slot() + 1);
-        nodes_of(cluster).flat_map(move |from| {
-            let reached = match self.shape {
+        let (groups, cluster, size) = (self.groups(), self.all_nodes(), self.last_node.slot() + 1);
+        nodes_in_mask(cluster).flat_map(move |from| {
+            let reachable = match self.shape {
                 Shape::Isolated => isolated(self.nodes, Direction::Both)(from),
                 Shape::Deaf => isolated(self.nodes, Direction::In)(from),
                 Shape::Mute => isolated(self.nodes, Direction::Out)(from),
                 Shape::Groups => grouped(&groups)(from),
-                Shape::Bridge => bridged(nodes_of(self.nodes & cluster).next().unwrap_or(from), size)(from),
+                Shape::Bridge => {
+                    bridged(nodes_in_mask(self.nodes & cluster).next().unwrap_or(from), size)(from)
+                }
                 Shape::Ring => ring(size)(from),
             };
-            nodes_of(cluster & !reached & !from.bit()).map(move |to| (from, to))
+            nodes_in_mask(cluster & !reachable & !from.bit()).map(move |to| (from, to))
         })
     }
 
-    fn cluster(&self) -> u64 {
+    fn all_nodes(&self) -> u64 {
         self.last_node.bit() | (self.last_node.bit() - 1)
     }
 }
 
 /// The group of each named node as a number below [`CONTINUES`], if it fits.
-fn pack(groups: &[u64], named: u64) -> Option<u32> {
-    let mut opened: Vec<u64> = Vec::new();
-    let (mut number, mut weight) = (0_u32, 1_u32);
-    for node in nodes_of(named) {
-        let holds = |group: &u64| group & node.bit() != 0;
-        let count = opened.len();
-        let digit = opened.iter().position(holds).unwrap_or(count);
+fn pack(groups: &[u64], listed_nodes: u64) -> Option<u32> {
+    let mut seen_groups: Vec<u64> = Vec::new();
+    let (mut packed, mut weight) = (0_u32, 1_u32);
+    for node in nodes_in_mask(listed_nodes) {
+        let contains_node = |group: &u64| group & node.bit() != 0;
+        let count = seen_groups.len();
+        let digit = seen_groups.iter().position(contains_node).unwrap_or(count);
         if digit == count {
-            opened.extend(groups.iter().copied().find(holds));
+            seen_groups.extend(groups.iter().copied().find(contains_node));
         }
-        number = number.saturating_add(weight.saturating_mul(digit as u32));
+        packed = packed.saturating_add(weight.saturating_mul(digit as u32));
         weight = weight.saturating_mul(count as u32 + 1);
     }
-    (number < CONTINUES).then_some(number)
+    (packed < CONTINUES).then_some(packed)
 }

@@ -1,8 +1,8 @@
 //! Durable state beside the log: opaque bytes, named values and retained entries.
 
-use super::{Effects, Turn};
-use crate::node::disk::metadata::{Metadata, Update};
-use crate::node::process::Effect;
+use super::{EffectTiming, Effects};
+use crate::node::disk::metadata::{Metadata, MetadataUpdate};
+use crate::node::process::DeferredEffect;
 use crate::replica::Replica;
 use whitewater_check::types::{Entry, Index};
 
@@ -14,13 +14,13 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// The bytes are written atomically with the node's next record, or as a separate record if it syncs
     /// first. Like any write, they need a sync to become durable.
     pub fn keep(&mut self, bytes: &[u8]) {
-        self.stage(Update { kept: Some(bytes.to_vec()), ..Update::default() });
+        self.stage(MetadataUpdate { blob: Some(bytes.to_vec()), ..MetadataUpdate::default() });
     }
 
     /// Returns the durable metadata stored with [`Effects::keep`], or an empty slice.
     #[must_use]
     pub fn kept(&self) -> &[u8] {
-        &self.metadata().kept
+        &self.metadata().blob
     }
 
     /// Stores a named value, or deletes it if `value` is `None`. Like [`Effects::keep`], this joins the next
@@ -30,7 +30,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// that a restart would recover.
     pub fn set_value(&mut self, name: &str, value: Option<&[u8]>) {
         let values = [(name.to_owned(), value.map(<[u8]>::to_vec))].into();
-        self.stage(Update { values, ..Update::default() });
+        self.stage(MetadataUpdate { values, ..MetadataUpdate::default() });
     }
 
     /// Returns the durable values stored with [`Effects::set_value`], ordered by name.
@@ -43,24 +43,27 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// Retained entries never count as durable copies. They are checked when a node adds them to its log.
     pub fn retain(&mut self, entries: impl IntoIterator<Item = (Index, Entry)>) {
-        self.stage(Update { retained: Some(entries.into_iter().collect()), ..Update::default() });
+        self.stage(MetadataUpdate {
+            retained_entries: Some(entries.into_iter().collect()),
+            ..MetadataUpdate::default()
+        });
     }
 
     /// Returns the durable entries stored with [`Effects::retain`].
     #[must_use]
     pub fn retained_entries(&self) -> &[(Index, Entry)] {
-        &self.metadata().retained
+        &self.metadata().retained_entries
     }
 
     fn metadata(&self) -> &Metadata {
         self.environment.processes[self.node.slot()].disk.metadata()
     }
 
-    fn stage(&mut self, update: Update) {
-        match self.turn() {
-            Turn::Now => self.environment.stage(self.node, update),
-            Turn::Later => self.wait(Effect::Stage(Box::new(update))),
-            Turn::Never => {}
+    fn stage(&mut self, update: MetadataUpdate) {
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.stage(self.node, update),
+            EffectTiming::Later => self.defer(DeferredEffect::Stage(Box::new(update))),
+            EffectTiming::Never => {}
         }
     }
 }

@@ -1,8 +1,8 @@
 //! What a node reports for the checks to verify: the outcomes of admin requests, and stored snapshot chunks.
 
-use super::{Effects, Turn};
-use crate::contract_types::{Transferred, breach};
-use crate::node::process::Effect;
+use super::{EffectTiming, Effects};
+use crate::contract_types::{Transferred, contract_violation};
+use crate::node::process::DeferredEffect;
 use crate::replica::Replica;
 use whitewater_check::checks::TransferClaim;
 use whitewater_check::membership::Membership;
@@ -22,11 +22,11 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// If `number` is not between 1 and `count`.
     pub fn store_chunk(&mut self, last_index: Index, number: u32, count: u32) {
         if !(1..=count).contains(&number) {
-            breach(format_args!(
+            contract_violation(format_args!(
                 "cannot store chunk {number} of {count}; number chunks from 1 to their count"
             ));
         }
-        if self.environment.checked {
+        if self.environment.checks_enabled {
             let at = self.environment.at(self.node);
             self.environment.checks.stored_chunk(at, last_index, number, count);
         }
@@ -49,29 +49,29 @@ impl<'w, R: Replica> Effects<'w, R> {
     }
 
     fn end_transfer(&mut self, to: NodeId, outcome: Transferred, claim: TransferClaim) {
-        match self.turn() {
-            Turn::Now => self.environment.transferred(self.node, to, outcome, claim),
-            Turn::Later => self.wait(Effect::Transferred(to, outcome, claim)),
-            Turn::Never => {}
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.record_transfer_result(self.node, to, outcome, claim),
+            EffectTiming::Later => self.defer(DeferredEffect::Transferred(to, outcome, claim)),
+            EffectTiming::Never => {}
         }
     }
 
     /// Reports that a requested membership change is complete. The configuration `members` must be committed
     /// first. See [`Replica::change_members`].
     pub fn members_changed(&mut self, members: Membership) {
-        self.changed(Some(members));
+        self.report_change(Some(members));
     }
 
     /// Rejects a requested membership change. The simulator may retry the request.
     pub fn change_refused(&mut self) {
-        self.changed(None);
+        self.report_change(None);
     }
 
-    fn changed(&mut self, members: Option<Membership>) {
-        match self.turn() {
-            Turn::Now => self.environment.changed(self.node, members),
-            Turn::Later => self.wait(Effect::Changed(members)),
-            Turn::Never => {}
+    fn report_change(&mut self, members: Option<Membership>) {
+        match self.effect_timing() {
+            EffectTiming::Now => self.environment.record_change_result(self.node, members),
+            EffectTiming::Later => self.defer(DeferredEffect::Changed(members)),
+            EffectTiming::Never => {}
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Faults: what an act does to the cluster, and what follows later.
+//! Fault injection: what each action does to the cluster, and its follow-up.
 //!
-//! A fault is data. A scenario contains it or the nemesis draws it, and only the world applies it. `apply` says what
-//! each act does. If it lasts or has several parts, a [`Sequel`] says what follows.
+//! A fault is data: a scenario lists it or the nemesis draws it, and only the simulator applies it.
+//! `apply_action` defines each action. One that has a duration or several parts yields a [`FollowUp`].
 
 pub(crate) mod nemesis;
 pub(crate) mod node;
@@ -9,263 +9,281 @@ pub(crate) mod targets;
 pub(crate) mod timeline;
 pub(crate) mod traffic;
 
-use crate::net::intercept::{Held, Interceptor};
+use crate::net::intercept::{HeldMessage, Interceptor};
 use crate::net::network::{bridged, grouped, isolated, ring};
-use crate::node::disk::Condition;
-use crate::queue::event::Scheduled;
+use crate::node::disk::DiskCondition;
+use crate::queue::event::ScheduledEvent;
 use crate::record::decoded::Partition;
-use crate::record::trace::{Detail, Shape, What};
+use crate::record::trace::{Detail, RecordKind, Shape};
 use crate::replica::System;
 use crate::world::World;
 use whitewater_check::types::{At, Nanos, NodeId};
-use whitewater_scenario::chance::{Key, between};
-use whitewater_scenario::plan::{Act, Direction, Target};
+use whitewater_scenario::draws::{Key, between};
+use whitewater_scenario::plan::{Action, Direction, Target};
 use whitewater_scenario::predicate::Aspects;
 
-/// What follows an act later: its end, or its next part.
+/// The deferred part of an action: its end, or its next stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sequel {
-    /// Those of these nodes that are down start again.
+pub(crate) enum FollowUp {
+    /// Restart those of these nodes that are down.
     Restart(u64),
-    /// These processes continue.
+    /// Resume these paused processes.
     Resume(u64),
-    /// This cut ends.
-    Mend(u32),
+    /// Remove the cut with this ID.
+    RemoveCut(u32),
     /// This interception ends, and the messages that it holds are released.
-    LetThrough(u32),
+    EndInterception(u32),
     /// This clog of these nodes ends, and the messages that it holds are released.
     Unclog(u64, u32),
     /// The stall of these disks ends.
     Unstall(u64),
-    /// These disks work again, and those of their nodes that have stopped start again.
+    /// Repair these disks, and restart their nodes if they have stopped.
     Repair(u64),
-    /// These clocks run at their own rates again.
+    /// Restore these clocks to their base rates.
     ResetClock(u64),
     /// This node is clogged for this long.
     Clog(NodeId, Nanos),
-    /// These nodes are isolated for this long, again and again until this time. The pauses are equally long.
+    /// Isolate these nodes for this period, with equally long pauses, until this time.
     Flap(u64, Nanos, Nanos),
-    /// The administrator asks again for this change, if it is not done.
-    AskAgain(u32),
-    /// The message in this slot arrives, also through a clog.
-    Arrive(u32),
-    /// Nothing follows.
+    /// Retry this membership change, unless it is done.
+    RetryChange(u32),
+    /// Deliver the message in this slot, bypassing clogs.
+    Deliver(u32),
     Nothing,
 }
 
-impl Sequel {
-    /// The sequel as two words for the digest.
-    fn words(self) -> (u64, u64) {
+impl FollowUp {
+    /// Packs the follow-up into two words for the digest.
+    fn digest_words(self) -> (u64, u64) {
         match self {
-            Self::Restart(set) => (1, set),
-            Self::Resume(set) => (2, set),
-            Self::Mend(id) => (3, u64::from(id)),
+            Self::Restart(nodes) => (1, nodes),
+            Self::Resume(nodes) => (2, nodes),
+            Self::RemoveCut(id) => (3, u64::from(id)),
             Self::Nothing => (4, 0),
-            Self::LetThrough(id) => (5, u64::from(id)),
-            Self::Unclog(set, _) => (6, set),
-            Self::Unstall(set) => (7, set),
-            Self::Repair(set) => (8, set),
-            Self::ResetClock(set) => (9, set),
-            Self::Clog(node, time) => (10, time << 6 | u64::from(node.0)),
-            Self::Flap(set, ..) => (11, set),
-            Self::AskAgain(number) => (12, u64::from(number)),
-            Self::Arrive(slot) => (13, u64::from(slot)),
+            Self::EndInterception(id) => (5, u64::from(id)),
+            Self::Unclog(nodes, _) => (6, nodes),
+            Self::Unstall(nodes) => (7, nodes),
+            Self::Repair(nodes) => (8, nodes),
+            Self::ResetClock(nodes) => (9, nodes),
+            Self::Clog(node, duration) => (10, duration << 6 | u64::from(node.0)),
+            Self::Flap(nodes, ..) => (11, nodes),
+            Self::RetryChange(index) => (12, u64::from(index)),
+            Self::Deliver(slot) => (13, u64::from(slot)),
         }
     }
 }
 
-/// The faults that stay in force: nodes as bits, cuts and interceptions by number.
+/// The faults that persist into recovery: nodes as bitmasks, cuts and interceptions by ID.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Standing {
+pub(crate) struct PermanentFaults {
     pub down: u64,
     pub paused: u64,
-    pub stalled: u64,
-    pub broken: u64,
+    pub stalled_disks: u64,
+    pub broken_disks: u64,
     pub drifting: u64,
     pub cuts: Vec<u32>,
     pub interceptions: Vec<u32>,
 }
 
-impl Standing {
-    /// The faults that these sequels would end.
-    pub(crate) fn of(sequels: &[Sequel]) -> Self {
-        let mut standing = Self::default();
-        for sequel in sequels {
-            match *sequel {
-                Sequel::Restart(nodes) => standing.down |= nodes,
-                Sequel::Resume(nodes) => standing.paused |= nodes,
-                Sequel::Unstall(nodes) => standing.stalled |= nodes,
-                Sequel::Repair(nodes) => standing.broken |= nodes,
-                Sequel::ResetClock(nodes) => standing.drifting |= nodes,
-                Sequel::Mend(id) => standing.cuts.push(id),
-                Sequel::LetThrough(id) | Sequel::Unclog(_, id) => standing.interceptions.push(id),
-                Sequel::Clog(..)
-                | Sequel::Flap(..)
-                | Sequel::AskAgain(_)
-                | Sequel::Arrive(_)
-                | Sequel::Nothing => {}
+impl PermanentFaults {
+    /// Collects the faults that these follow-ups would end.
+    pub(crate) fn from_follow_ups(follow_ups: &[FollowUp]) -> Self {
+        let mut permanent = Self::default();
+        for follow_up in follow_ups {
+            match *follow_up {
+                FollowUp::Restart(nodes) => permanent.down |= nodes,
+                FollowUp::Resume(nodes) => permanent.paused |= nodes,
+                FollowUp::Unstall(nodes) => permanent.stalled_disks |= nodes,
+                FollowUp::Repair(nodes) => permanent.broken_disks |= nodes,
+                FollowUp::ResetClock(nodes) => permanent.drifting |= nodes,
+                FollowUp::RemoveCut(id) => permanent.cuts.push(id),
+                FollowUp::EndInterception(id) | FollowUp::Unclog(_, id) => permanent.interceptions.push(id),
+                FollowUp::Clog(..)
+                | FollowUp::Flap(..)
+                | FollowUp::RetryChange(_)
+                | FollowUp::Deliver(_)
+                | FollowUp::Nothing => {}
             }
         }
-        standing
+        permanent
     }
 }
 
 impl<S: System> World<S> {
-    /// Does `act`, and undoes it after `lasts`. Returns what follows, or `None` if nothing fits its target. In that
-    /// case nothing has happened.
-    pub(crate) fn perform(&mut self, act: &Act, lasts: Option<Nanos>, luck: Key) -> Option<Sequel> {
-        let nodes = self.hits(act, luck)?;
-        let deed = self.named(act, nodes);
-        let sequel = self.apply(act, nodes, lasts, luck)?;
-        deed.into_iter().for_each(|deed| self.tell(deed, lasts));
-        self.environment.tally.acts += 1;
-        if let Some(family) = act.family() {
-            self.environment.tally.faults += 1;
-            self.environment.tally.families[family as usize] += 1;
+    /// Executes `action` and schedules its end after `duration`. Returns the follow-up, or `None`, with no
+    /// effect, if no node matches the target.
+    pub(crate) fn perform(&mut self, action: &Action, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
+        let nodes = self.resolve_target(action, key)?;
+        let resolved = self.resolved_action(action, nodes);
+        let follow_up = self.apply_action(action, nodes, duration, key)?;
+        resolved.into_iter().for_each(|resolved| self.log_action(resolved, duration));
+        self.environment.counters.actions += 1;
+        if let Some(family) = action.fault_kind() {
+            self.environment.counters.faults += 1;
+            self.environment.counters.faults_by_kind[family as usize] += 1;
         }
-        let (kind, detail) = sequel.words();
+        let (kind, detail) = follow_up.digest_words();
         self.environment.digest.absorb(self.environment.now << 4 | kind, detail);
-        if let Some(lasts) = lasts.filter(|_| sequel != Sequel::Nothing) {
-            self.later(lasts, sequel);
+        if let Some(duration) = duration.filter(|_| follow_up != FollowUp::Nothing) {
+            self.schedule_follow_up(duration, follow_up);
         }
-        self.watch();
-        Some(sequel)
+        self.after_event();
+        Some(follow_up)
     }
 
-    /// Schedules what follows an act.
-    pub(crate) fn later(&mut self, delay: Nanos, sequel: Sequel) {
-        let number = self.nemesis.sequels.len() as u32;
-        self.nemesis.sequels.push(sequel);
-        self.environment.schedule(delay, Scheduled::Sequel(number));
+    /// Schedules a follow-up after `delay`.
+    pub(crate) fn schedule_follow_up(&mut self, delay: Nanos, follow_up: FollowUp) {
+        let index = self.nemesis.follow_ups.len() as u32;
+        self.nemesis.follow_ups.push(follow_up);
+        self.environment.schedule(delay, ScheduledEvent::FollowUp(index));
     }
 
-    /// Does what follows an act, because it is due.
-    pub(crate) fn sequel(&mut self, number: u32) {
-        match self.nemesis.sequels[number as usize] {
-            Sequel::Restart(nodes) => self.restart(nodes),
-            Sequel::Resume(nodes) => self.resume(nodes),
-            Sequel::Mend(id) => self.mend(id),
-            Sequel::LetThrough(id) => self.let_go(|interceptor| interceptor.end(id)),
-            Sequel::Unclog(nodes, id) => {
-                self.each(nodes, |world, node| {
-                    world.environment.note(node, What::Unclogged, Detail::default());
+    /// Executes a follow-up that is due.
+    pub(crate) fn run_follow_up(&mut self, index: u32) {
+        match self.nemesis.follow_ups[index as usize] {
+            FollowUp::Restart(nodes) => self.restart(nodes),
+            FollowUp::Resume(nodes) => self.resume(nodes),
+            FollowUp::RemoveCut(id) => self.remove_cut(id),
+            FollowUp::EndInterception(id) => self.release_held(|interceptor| interceptor.end(id)),
+            FollowUp::Unclog(nodes, id) => {
+                self.for_each_node(nodes, |world, node| {
+                    world.environment.record(node, RecordKind::Unclogged, Detail::default());
                 });
-                self.let_go(|interceptor| interceptor.end(id));
+                self.release_held(|interceptor| interceptor.end(id));
             }
-            Sequel::Unstall(nodes) => self.each(nodes, Self::unstall),
-            Sequel::Repair(nodes) => self.repair(nodes),
-            Sequel::ResetClock(nodes) => self.each(nodes, |world, node| world.set_clock_rate(node, None)),
-            Sequel::Clog(node, time) => self.clog_for(node, time),
-            Sequel::Flap(nodes, every, until) => self.flap(nodes, every, until),
-            Sequel::AskAgain(number) => self.ask_again(number),
-            Sequel::Arrive(slot) => self.arrive(slot),
-            Sequel::Nothing => {}
+            FollowUp::Unstall(nodes) => self.for_each_node(nodes, Self::unstall_disk),
+            FollowUp::Repair(nodes) => self.repair(nodes),
+            FollowUp::ResetClock(nodes) => {
+                self.for_each_node(nodes, |world, node| world.set_clock_rate(node, None))
+            }
+            FollowUp::Clog(node, duration) => self.clog_for(node, duration),
+            FollowUp::Flap(nodes, period, until) => self.flap(nodes, period, until),
+            FollowUp::RetryChange(index) => self.retry_change(index),
+            FollowUp::Deliver(slot) => self.deliver_now(slot),
+            FollowUp::Nothing => {}
         }
-        self.environment.news = Aspects::ALL;
-        self.watch();
+        self.environment.changed_aspects = Aspects::ALL;
+        self.after_event();
     }
 
-    /// The nodes that an act is about to hit, as bits; 0 for an act without a target. `None` if nothing fits the target.
-    fn hits(&self, act: &Act, luck: Key) -> Option<u64> {
-        let hits_the_living = matches!(act, Act::Crash(_) | Act::CrashAfterEffects(..) | Act::Pause(_));
-        match act.target() {
+    /// Bitmask of the nodes that an action affects; 0 if it has no target, `None` if no node matches.
+    fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
+        let needs_live_node =
+            matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
+        match action.target() {
             None => Some(0),
-            Some(target) if hits_the_living => self.pick_live(target, luck),
-            Some(target) => self.pick(target, luck),
+            Some(target) if needs_live_node => self.select_live_nodes(target, key),
+            Some(target) => self.select_nodes(target, key),
         }
     }
 
-    /// The act as the story records it, with the nodes that it is about to hit. `None` if the run has no story, or if
-    /// the story records the consequences of the act instead.
-    fn named(&self, act: &Act, nodes: u64) -> Option<Act> {
-        self.environment.story.as_ref()?;
-        let told_otherwise = matches!(
-            act,
-            Act::Swizzle(_)
-                | Act::Flap(..)
-                | Act::Nothing
-                | Act::Timeout(_)
-                | Act::Request(..)
-                | Act::Ask(..)
-                | Act::Administer(..)
-                | Act::Traffic(_)
+    /// The action with its target resolved, for the action log. `None` if there is no log, or if the
+    /// log records the action's consequences instead.
+    fn resolved_action(&self, action: &Action, nodes: u64) -> Option<Action> {
+        self.environment.action_log.as_ref()?;
+        let recorded_elsewhere = matches!(
+            action,
+            Action::Swizzle(_)
+                | Action::Flap(..)
+                | Action::Nothing
+                | Action::Timeout(_)
+                | Action::Request(..)
+                | Action::Ask(..)
+                | Action::Administer(..)
+                | Action::Traffic(_)
         );
-        (!told_otherwise).then(|| act.aimed_at(Target::Nodes(nodes)))
+        (!recorded_elsewhere).then(|| action.with_target(Target::Nodes(nodes)))
     }
 
-    /// What each act does to the nodes that it hits. Returns `None` if there is no link to cut, or no node to hand over
-    /// to.
-    fn apply(&mut self, act: &Act, nodes: u64, lasts: Option<Nanos>, luck: Key) -> Option<Sequel> {
-        let mut sequel = Sequel::Nothing;
-        match act {
-            Act::Crash(_) => sequel = self.hit_each(nodes, Sequel::Restart(nodes), Self::crash),
-            Act::CrashAfterEffects(_, effects) => {
-                sequel = self.hit_each(nodes, Sequel::Restart(nodes), |world, node| {
+    /// Applies an action to `nodes`. Returns `None` if it is not possible now, for example because
+    /// there is no link to cut or no transfer target.
+    fn apply_action(
+        &mut self,
+        action: &Action,
+        nodes: u64,
+        duration: Option<Nanos>,
+        key: Key,
+    ) -> Option<FollowUp> {
+        let mut follow_up = FollowUp::Nothing;
+        match action {
+            Action::Crash(_) => follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), Self::crash),
+            Action::CrashAfterEffects(_, effects) => {
+                follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), |world, node| {
                     world.environment.processes[node.slot()].crash_after = Some(*effects);
                 });
             }
-            Act::Restart(_) => self.restart(nodes),
-            Act::Pause(_) => sequel = self.hit_each(nodes, Sequel::Resume(nodes), Self::pause),
-            Act::Resume(_) => self.resume(nodes),
-            Act::Isolate(_, direction) => sequel = self.isolate(nodes, *direction)?,
-            Act::Partition(groups) => sequel = self.cut(Shape::Groups, groups, grouped(groups))?,
-            Act::Bridge(_) => {
+            Action::Restart(_) => self.restart(nodes),
+            Action::Pause(_) => follow_up = self.inject_each(nodes, FollowUp::Resume(nodes), Self::pause),
+            Action::Resume(_) => self.resume(nodes),
+            Action::Isolate(_, direction) => follow_up = self.isolate(nodes, *direction)?,
+            Action::Partition(groups) => follow_up = self.cut(Shape::Groups, groups, grouped(groups))?,
+            Action::Bridge(_) => {
                 let bridge = NodeId(nodes.trailing_zeros() as u8);
                 let reaches = bridged(bridge, usize::from(self.plan.nodes));
-                sequel = self.cut(Shape::Bridge, &[bridge.bit()], reaches)?;
+                follow_up = self.cut(Shape::Bridge, &[bridge.bit()], reaches)?;
             }
-            Act::Ring => sequel = self.cut(Shape::Ring, &[], ring(usize::from(self.plan.nodes)))?,
-            Act::Heal => {
+            Action::Ring => follow_up = self.cut(Shape::Ring, &[], ring(usize::from(self.plan.nodes)))?,
+            Action::Heal => {
                 self.environment.network.heal(&[]);
-                self.environment.note_cluster(What::Healed, 0, 0);
+                self.environment.record_cluster(RecordKind::Healed, 0, 0);
             }
-            Act::Clog(_, direction) => sequel = self.clog(nodes, *direction),
-            Act::Swizzle(_) => self.swizzle(nodes, lasts.unwrap_or(0), luck),
-            Act::Flap(_, every) => {
-                let until = self.environment.now.saturating_add(lasts.unwrap_or(0));
-                self.flap(nodes, (*every).max(1), until);
+            Action::Clog(_, direction) => follow_up = self.clog(nodes, *direction),
+            Action::Swizzle(_) => self.swizzle(nodes, duration.unwrap_or(0), key),
+            Action::Flap(_, period) => {
+                let until = self.environment.now.saturating_add(duration.unwrap_or(0));
+                self.flap(nodes, (*period).max(1), until);
             }
-            Act::StallDisk(_) => sequel = self.hit_each(nodes, Sequel::Unstall(nodes), Self::stall),
-            Act::FailDisk(_) => sequel = self.break_disks(nodes, Condition::Failing),
-            Act::FillDisk(_) => sequel = self.break_disks(nodes, Condition::Full),
-            Act::Damage(_) => self.each(nodes, Self::damage),
-            Act::Wipe(_) => sequel = self.hit_each(nodes, Sequel::Restart(nodes), Self::wipe),
-            Act::Drift(_, rate) => {
+            Action::StallDisk(_) => {
+                follow_up = self.inject_each(nodes, FollowUp::Unstall(nodes), Self::stall_disk)
+            }
+            Action::FailDisk(_) => follow_up = self.break_disks(nodes, DiskCondition::Failing),
+            Action::FillDisk(_) => follow_up = self.break_disks(nodes, DiskCondition::Full),
+            Action::Damage(_) => self.for_each_node(nodes, Self::corrupt_disk),
+            Action::Wipe(_) => follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), Self::wipe),
+            Action::Drift(_, rate) => {
                 self.nemesis.drifting |= nodes;
-                sequel = self.hit_each(nodes, Sequel::ResetClock(nodes), |world, node| {
+                follow_up = self.inject_each(nodes, FollowUp::ResetClock(nodes), |world, node| {
                     world.set_clock_rate(node, Some(*rate));
                 });
             }
-            Act::Jump(_, by) => self.each(nodes, |world, node| world.set_clock_ahead(node, *by)),
-            Act::Timeout(_) => self.each(nodes, Self::time_out),
-            Act::Intercept(pick, interference) => {
+            Action::Jump(_, delta) => {
+                self.for_each_node(nodes, |world, node| world.set_clock_ahead(node, *delta))
+            }
+            Action::Timeout(_) => self.for_each_node(nodes, Self::force_election_timeout),
+            Action::Intercept(selector, interference) => {
                 let id = self.nemesis.next_id();
-                self.environment.interceptor.begin(id, *pick, *interference);
-                sequel = Sequel::LetThrough(id);
+                self.environment.interceptor.begin(id, *selector, *interference);
+                follow_up = FollowUp::EndInterception(id);
             }
-            Act::Release => self.let_go(Interceptor::release),
-            Act::Request(_, count) => (0..*count).for_each(|_| self.each(nodes, Self::ask)),
-            Act::Ask(_, client, ask) => {
-                self.each(nodes, |world, node| world.ask_for(node, *client, *ask));
+            Action::Release => self.release_held(Interceptor::release),
+            Action::Request(_, count) => {
+                (0..*count).for_each(|_| self.for_each_node(nodes, Self::send_scripted_write))
             }
-            Act::Administer(asked, order) => sequel = self.administer(nodes, *asked, order, luck)?,
-            Act::Traffic(traffic) => sequel = self.direct(traffic, nodes, lasts, luck)?,
-            Act::Nothing => {}
+            Action::Ask(_, client, request) => {
+                self.for_each_node(nodes, |world, node| world.send_scripted_request(node, *client, *request));
+            }
+            Action::Administer(recipient, request) => {
+                follow_up = self.perform_admin_request(nodes, *recipient, request, key)?
+            }
+            Action::Traffic(traffic) => {
+                follow_up = self.apply_traffic_action(traffic, nodes, duration, key)?
+            }
+            Action::Nothing => {}
         }
-        Some(sequel)
+        Some(follow_up)
     }
 
     /// Releases held messages.
-    pub(crate) fn let_go(&mut self, release: impl FnOnce(&mut Interceptor) -> Vec<Held>) {
+    pub(crate) fn release_held(&mut self, release: impl FnOnce(&mut Interceptor) -> Vec<HeldMessage>) {
         let released = release(&mut self.environment.interceptor);
         if released.is_empty() {
             return;
         }
-        self.environment.note_cluster(What::Released, released.len() as u64, 0);
-        self.environment.let_go(released);
+        self.environment.record_cluster(RecordKind::Released, released.len() as u64, 0);
+        self.environment.schedule_released(released);
     }
 
-    fn isolate(&mut self, nodes: u64, direction: Direction) -> Option<Sequel> {
+    fn isolate(&mut self, nodes: u64, direction: Direction) -> Option<FollowUp> {
         let shape = match direction {
             Direction::Both => Shape::Isolated,
             Direction::In => Shape::Deaf,
@@ -274,49 +292,49 @@ impl<S: System> World<S> {
         self.cut(shape, &[nodes], isolated(nodes, direction))
     }
 
-    /// Cuts links around the `named` groups of nodes. Returns `None` if there is no link to cut.
+    /// Cuts links around the `groups` groups of nodes. Returns `None` if there is no link to cut.
     pub(crate) fn cut(
         &mut self,
         shape: Shape,
-        named: &[u64],
+        groups: &[u64],
         reaches: impl Fn(NodeId) -> u64,
-    ) -> Option<Sequel> {
+    ) -> Option<FollowUp> {
         let id = self.nemesis.next_id();
         if !self.environment.network.cut(id, reaches) {
             return None;
         }
-        if self.environment.trace.is_on() {
+        if self.environment.trace.is_enabled() {
             let at = At { time: self.environment.now, step: self.environment.steps, node: NodeId(0) };
-            for detail in Partition::encode(named, self.plan.nodes) {
-                self.environment.trace.note(at, What::Partitioned(shape), detail);
+            for detail in Partition::encode(groups, self.plan.nodes) {
+                self.environment.trace.record(at, RecordKind::Partitioned(shape), detail);
             }
         }
-        Some(Sequel::Mend(id))
+        Some(FollowUp::RemoveCut(id))
     }
 
-    fn mend(&mut self, id: u32) {
+    fn remove_cut(&mut self, id: u32) {
         let network = &mut self.environment.network;
-        let older = network.cut_ids().take_while(|cut| *cut != id).count();
-        if network.mend(id) {
+        let position = network.cut_ids().take_while(|cut| *cut != id).count();
+        if network.remove_cut(id) {
             let remaining = network.cut_ids().len();
-            self.environment.note_cluster(What::Healed, remaining as u64, older as u64 + 1);
+            self.environment.record_cluster(RecordKind::Healed, remaining as u64, position as u64 + 1);
         }
     }
 
-    /// Ends every cut but the standing ones, for the settle phase. Returns how many stay in force.
-    pub(crate) fn mend_all_but(&mut self, standing: &[u32]) -> usize {
-        // The record of the settle phase can say that all cuts end, but not which of them.
-        if self.environment.trace.is_on() && !standing.is_empty() {
+    /// Removes all cuts except the permanent ones when recovery begins. Returns how many remain.
+    pub(crate) fn remove_cuts_except(&mut self, permanent: &[u32]) -> usize {
+        // The trace record for the start of recovery cannot say which cuts end, so trace each one.
+        if self.environment.trace.is_enabled() && !permanent.is_empty() {
             let ending: Vec<u32> =
-                self.environment.network.cut_ids().filter(|id| !standing.contains(id)).collect();
-            ending.into_iter().for_each(|id| self.mend(id));
+                self.environment.network.cut_ids().filter(|id| !permanent.contains(id)).collect();
+            ending.into_iter().for_each(|id| self.remove_cut(id));
         }
-        self.environment.network.heal(standing);
+        self.environment.network.heal(permanent);
         self.environment.network.cut_ids().len()
     }
 
-    /// Holds what nodes send or receive, or both, including messages that are already on their way.
-    fn clog(&mut self, nodes: u64, direction: Direction) -> Sequel {
+    /// Holds the messages that `nodes` send, receive or both, including those already in flight.
+    fn clog(&mut self, nodes: u64, direction: Direction) -> FollowUp {
         let id = self.nemesis.next_id();
         if direction != Direction::In {
             self.environment.interceptor.clog(id, nodes, u64::MAX);
@@ -324,70 +342,79 @@ impl<S: System> World<S> {
         if direction != Direction::Out {
             self.environment.interceptor.clog(id, u64::MAX, nodes);
         }
-        self.hit_each(nodes, Sequel::Unclog(nodes, id), |world, node| {
-            world.environment.note(node, What::Clogged(direction), Detail::default());
+        self.inject_each(nodes, FollowUp::Unclog(nodes, id), |world, node| {
+            world.environment.record(node, RecordKind::Clogged(direction), Detail::default());
         })
     }
 
-    fn clog_for(&mut self, node: NodeId, time: Nanos) {
-        if self.settle.is_none() {
-            let sequel = self.clog(node.bit(), Direction::Both);
-            self.tell(Act::Clog(Target::node(node), Direction::Both), Some(time));
-            self.later(time, sequel);
+    fn clog_for(&mut self, node: NodeId, duration: Nanos) {
+        if self.recovery.is_none() {
+            let follow_up = self.clog(node.bit(), Direction::Both);
+            self.log_action(Action::Clog(Target::node(node), Direction::Both), Some(duration));
+            self.schedule_follow_up(duration, follow_up);
         }
     }
 
-    /// Clogs about half of the nodes, at least one. Each clog begins at a drawn time in the first half of `lasts` and
-    /// ends at a drawn time in the second half. So the order of the ends does not depend on the order of the
-    /// beginnings.
-    fn swizzle(&mut self, nodes: u64, lasts: Nanos, luck: Key) {
-        let half = lasts / 2;
+    /// Clogs about half of `nodes`, and at least one. Each clog starts at a random time in the first
+    /// half of `duration` and ends in the second half, so start order and end order are independent.
+    fn swizzle(&mut self, nodes: u64, duration: Nanos, key: Key) {
+        let half = duration / 2;
         let members: Vec<NodeId> = self.nodes().filter(|node| nodes & node.bit() != 0).collect();
         let last = members.len() - 1;
-        let mut any = false;
-        for (place, node) in members.into_iter().enumerate() {
-            let luck = luck.subkey(u64::from(node.0));
-            if luck.draw(0) & 1 == 1 || place == last && !any {
-                any = true;
-                let begins = between(luck.draw(1), 0, half);
-                let ends = between(luck.draw(2), half, lasts);
-                self.later(begins, Sequel::Clog(node, ends - begins));
+        let mut any_clogged = false;
+        for (i, node) in members.into_iter().enumerate() {
+            let key = key.subkey(u64::from(node.0));
+            if key.draw(0) & 1 == 1 || i == last && !any_clogged {
+                any_clogged = true;
+                let start = between(key.draw(1), 0, half);
+                let end = between(key.draw(2), half, duration);
+                self.schedule_follow_up(start, FollowUp::Clog(node, end - start));
             }
         }
     }
 
-    /// Isolates nodes for a while, and schedules the next time after a pause of the same length.
-    fn flap(&mut self, nodes: u64, every: Nanos, until: Nanos) {
+    /// Isolates `nodes` for one period, and schedules the next isolation after an equal pause.
+    fn flap(&mut self, nodes: u64, period: Nanos, until: Nanos) {
         let now = self.environment.now;
-        if now >= until || self.settle.is_some() {
+        if now >= until || self.recovery.is_some() {
             return;
         }
         let cut = self.cut(Shape::Isolated, &[nodes], isolated(nodes, Direction::Both));
-        if let Some(mend) = cut {
-            self.tell(Act::Isolate(Target::Nodes(nodes), Direction::Both), Some(every.min(until - now)));
-            self.later(every.min(until - now), mend);
-            self.later(every.saturating_mul(2), Sequel::Flap(nodes, every, until));
+        if let Some(removal) = cut {
+            self.log_action(
+                Action::Isolate(Target::Nodes(nodes), Direction::Both),
+                Some(period.min(until - now)),
+            );
+            self.schedule_follow_up(period.min(until - now), removal);
+            self.schedule_follow_up(period.saturating_mul(2), FollowUp::Flap(nodes, period, until));
         }
     }
 
-    fn break_disks(&mut self, nodes: u64, condition: Condition) -> Sequel {
-        self.hit_each(nodes, Sequel::Repair(nodes), |world, node| world.set_condition(node, condition))
+    fn break_disks(&mut self, nodes: u64, condition: DiskCondition) -> FollowUp {
+        self.inject_each(nodes, FollowUp::Repair(nodes), |world, node| {
+            world.set_disk_condition(node, condition)
+        })
     }
 
     /// Repairs disks, and starts the nodes that have stopped because of them.
     fn repair(&mut self, nodes: u64) {
-        self.each(nodes, |world, node| world.set_condition(node, Condition::Works));
+        self.for_each_node(nodes, |world, node| world.set_disk_condition(node, DiskCondition::Healthy));
         self.restart(nodes);
     }
 
-    fn hit_each(&mut self, nodes: u64, sequel: Sequel, act: impl FnMut(&mut Self, NodeId)) -> Sequel {
-        self.each(nodes, act);
-        sequel
+    fn inject_each(
+        &mut self,
+        nodes: u64,
+        follow_up: FollowUp,
+        inject: impl FnMut(&mut Self, NodeId),
+    ) -> FollowUp {
+        self.for_each_node(nodes, inject);
+        follow_up
     }
 
-    pub(crate) fn each(&mut self, nodes: u64, mut act: impl FnMut(&mut Self, NodeId)) {
+    pub(crate) fn for_each_node(&mut self, nodes: u64, mut visit: impl FnMut(&mut Self, NodeId)) {
         for node in self.nodes().filter(|node| nodes & node.bit() != 0) {
-            act(self, node);
+            visit(self, node);
         }
     }
 }

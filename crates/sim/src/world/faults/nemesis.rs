@@ -1,92 +1,91 @@
-//! The nemesis: it draws faults according to the weights that a scenario gives.
+//! The nemesis: random fault injection according to a scenario's weights.
 //!
-//! An entry of `chaos` strikes again and again, or each time that a predicate becomes true: many bugs show only in the
-//! few milliseconds of an election. The time, the fault, the nodes and the duration of the n-th strike are drawn at
-//! addresses of their own.
+//! A `chaos` entry fires periodically, or whenever a predicate becomes true, because many bugs show
+//! only in the few milliseconds of an election. The time, fault, target and duration of each
+//! injection come from independent random draws.
 
-use crate::queue::event::Scheduled;
+use crate::queue::event::ScheduledEvent;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::faults::Sequel;
+use crate::world::faults::FollowUp;
 use whitewater_check::types::Nanos;
 use whitewater_check::types::{Index, NodeId, Term};
-use whitewater_scenario::chance::{Key, Keys, Purpose, between};
-use whitewater_scenario::plan::{Act, Chaos, Plan, Strikes, Traffic};
+use whitewater_scenario::draws::{Key, Keys, Purpose, between};
+use whitewater_scenario::plan::{Action, Chaos, ChaosTrigger, Plan, TrafficAction};
 use whitewater_scenario::predicate::{Aspects, Condition};
 
-/// The addresses of the draws for one strike, combined with its number. The nodes are drawn with a key of their own.
-const WHEN: u64 = 0;
-const WHAT: u64 = 1;
-const HOW_LONG: u64 = 2;
-const WHOM: u64 = 3;
+/// Indexes of the random draws for one injection, combined with its ordinal.
+const DELAY_DRAW: u64 = 0;
+const ACTION_DRAW: u64 = 1;
+const DURATION_DRAW: u64 = 2;
+const TARGET_DRAW: u64 = 3;
 
 /// The state of the nemesis in a run.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
-    streams: Vec<Stream>,
-    /// What is read by the predicates that entries wait for.
-    reads: Aspects,
-    /// What follows later of acts that were done, by number.
-    pub sequels: Vec<Sequel>,
+    streams: Vec<ChaosStream>,
+    /// The parts of the cluster state that the trigger predicates read.
+    trigger_inputs: Aspects,
+    /// The follow-ups of executed actions, indexed by the number in their scheduled event.
+    pub follow_ups: Vec<FollowUp>,
     /// The nodes whose clocks were ever set to another rate, as bits.
     pub drifting: u64,
     /// The wipes so far.
     pub wipes: Vec<Wipe>,
-    /// How many cuts and interceptions there were.
-    ids: u32,
+    /// The last ID assigned to a cut or interception.
+    last_id: u32,
     /// No faults are injected before this time.
     quiet_until: Nanos,
     stopped: bool,
 }
 
 #[derive(Debug)]
-struct Stream {
+struct ChaosStream {
     key: Key,
-    strikes: u64,
-    /// How many strikes were scheduled.
+    fired: u64,
+    /// How many injections have been scheduled.
     scheduled: u64,
     /// The condition that the entry waits for.
     trigger: Option<Condition>,
-    /// Whether the predicate that the entry waits for held at the last check.
-    held: bool,
-    /// The weight of each pick.
+    /// Whether the trigger was true at the last check.
+    was_true: bool,
+    /// The weight of each candidate action.
     weights: Vec<u32>,
 }
 
 impl Nemesis {
-    /// The nemesis of a run.
     pub(crate) fn new(plan: &Plan, keys: &Keys) -> Self {
-        let streams = plan.chaos.iter().enumerate().map(|(number, chaos)| {
-            let key = keys.key(Purpose::Nemesis, number as u64);
+        let streams = plan.chaos.iter().enumerate().map(|(index, chaos)| {
+            let key = keys.key(Purpose::Nemesis, index as u64);
             let weights = chaos.pick.iter().map(|pick| pick.weight).collect();
-            Stream { key, strikes: 0, scheduled: 0, trigger: chaos.trigger(), held: false, weights }
+            ChaosStream { key, fired: 0, scheduled: 0, trigger: chaos.trigger(), was_true: false, weights }
         });
-        let reads = plan.chaos.iter().filter_map(Chaos::trigger).map(|when| when.reads());
+        let reads = plan.chaos.iter().filter_map(Chaos::trigger).map(|trigger| trigger.dependencies());
         Self {
-            reads: reads.fold(Aspects::NOTHING, |all, reads| all | reads),
+            trigger_inputs: reads.fold(Aspects::NOTHING, |affected, reads| affected | reads),
             streams: streams.collect(),
-            sequels: Vec::new(),
+            follow_ups: Vec::new(),
             drifting: 0,
             wipes: Vec::new(),
-            ids: 0,
+            last_id: 0,
             quiet_until: 0,
             stopped: false,
         }
     }
 
-    /// Draws the time until the next strike of an entry.
-    fn delay(&mut self, plan: &Plan, number: usize) -> Nanos {
-        let stream = &mut self.streams[number];
+    /// Draws the delay until the next injection of a `chaos` entry.
+    fn draw_delay(&mut self, plan: &Plan, index: usize) -> Nanos {
+        let stream = &mut self.streams[index];
         stream.scheduled += 1;
-        let bits = (stream.key.draw2(stream.scheduled, WHEN) >> 32) as u32;
-        let (Strikes::Every(time) | Strikes::When(_, time)) = &plan.chaos[number].pace;
+        let bits = (stream.key.draw_pair(stream.scheduled, DELAY_DRAW) >> 32) as u32;
+        let (ChaosTrigger::Every(time) | ChaosTrigger::When(_, time)) = &plan.chaos[index].pace;
         time.sample(bits).max(1)
     }
 
-    /// A number for the next cut or interception.
+    /// Allocates an ID for a cut or interception.
     pub(crate) fn next_id(&mut self) -> u32 {
-        self.ids += 1;
-        self.ids
+        self.last_id += 1;
+        self.last_id
     }
 
     /// Suspends faults until at least this time.
@@ -94,90 +93,92 @@ impl Nemesis {
         self.quiet_until = self.quiet_until.max(until);
     }
 
-    /// Stops all strikes.
+    /// Stops injecting faults.
     pub(crate) fn stop(&mut self) {
         self.stopped = true;
     }
 }
 
 impl<S: System> World<S> {
-    /// Schedules the first strike of each entry of `chaos` that does not wait for a predicate, and starts
-    /// recording the kinds of messages if an action needs them.
+    /// Schedules the first injection of each periodic `chaos` entry, and starts recording message kinds
+    /// if an action needs them.
     pub(crate) fn schedule_chaos(&mut self) {
         let picks = self.plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| &pick.act);
         let mut actions = self.plan.timeline.iter().map(|entry| &entry.act).chain(picks);
         self.environment.interceptor.stragglers.enabled =
-            actions.any(|action| matches!(action, Act::Traffic(Traffic::Straggle(_))));
-        for number in 0..self.plan.chaos.len() {
-            if matches!(self.plan.chaos[number].pace, Strikes::Every(_)) {
-                self.schedule_strike(number);
+            actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
+        for index in 0..self.plan.chaos.len() {
+            if matches!(self.plan.chaos[index].pace, ChaosTrigger::Every(_)) {
+                self.schedule_injection(index);
             }
         }
     }
 
-    /// Schedules a strike of each entry whose predicate has just become true. `news` is what has changed.
-    pub(crate) fn watch_chaos(&mut self, news: Aspects) {
-        if !self.nemesis.reads.meets(news) || self.nemesis.stopped {
+    /// Schedules an injection for each entry whose trigger just became true. `changed` is what changed.
+    pub(crate) fn check_chaos_triggers(&mut self, changed: Aspects) {
+        if !self.nemesis.trigger_inputs.intersects(changed) || self.nemesis.stopped {
             return;
         }
-        for number in 0..self.plan.chaos.len() {
-            let Some(predicate) = &self.nemesis.streams[number].trigger else { continue };
+        for index in 0..self.plan.chaos.len() {
+            let Some(predicate) = &self.nemesis.streams[index].trigger else { continue };
             let holds = predicate.holds(&self.view());
-            let held = std::mem::replace(&mut self.nemesis.streams[number].held, holds);
-            if holds && !held {
-                self.schedule_strike(number);
+            let was_true = std::mem::replace(&mut self.nemesis.streams[index].was_true, holds);
+            if holds && !was_true {
+                self.schedule_injection(index);
             }
         }
     }
 
-    fn schedule_strike(&mut self, number: usize) {
-        let delay = self.nemesis.delay(&self.plan, number);
-        self.environment.schedule(delay, Scheduled::Chaos(number as u32));
+    fn schedule_injection(&mut self, index: usize) {
+        let delay = self.nemesis.draw_delay(&self.plan, index);
+        self.environment.schedule(delay, ScheduledEvent::Chaos(index as u32));
     }
 
-    /// An entry of `chaos` strikes.
-    pub(crate) fn strike(&mut self, number: u32) {
+    /// Fires a `chaos` entry: draws one of its actions and executes it.
+    pub(crate) fn inject_chaos(&mut self, index: u32) {
         if self.nemesis.stopped {
             return;
         }
-        let stream = &mut self.nemesis.streams[number as usize];
-        stream.strikes += 1;
-        let (key, nth) = (stream.key, stream.strikes);
-        let Chaos { pick, pace } = &self.plan.chaos[number as usize];
-        let goes_on = matches!(pace, Strikes::Every(_));
-        if let Some(which) = weighted(&stream.weights, key.draw2(nth, WHAT)) {
-            let pick = pick[which].clone();
-            let lasts = pick.lasts.map(|lasts| lasts.sample((key.draw2(nth, HOW_LONG) >> 32) as u32));
-            let whom = key.subkey(nth << 2 | WHOM);
-            let is_suspended = self.environment.now < self.nemesis.quiet_until && pick.act.does_harm();
-            if !is_suspended && self.is_survivable(&pick.act, whom) {
-                self.perform(&pick.act, lasts, whom);
+        let stream = &mut self.nemesis.streams[index as usize];
+        stream.fired += 1;
+        let (key, count) = (stream.key, stream.fired);
+        let Chaos { pick, pace } = &self.plan.chaos[index as usize];
+        let is_periodic = matches!(pace, ChaosTrigger::Every(_));
+        if let Some(choice) = weighted_index(&stream.weights, key.draw_pair(count, ACTION_DRAW)) {
+            let pick = pick[choice].clone();
+            let duration = pick
+                .lasts
+                .map(|duration| duration.sample((key.draw_pair(count, DURATION_DRAW) >> 32) as u32));
+            let target_key = key.subkey(count << 2 | TARGET_DRAW);
+            let is_suspended = self.environment.now < self.nemesis.quiet_until && pick.act.is_fault();
+            if !is_suspended && self.is_survivable(&pick.act, target_key) {
+                self.perform(&pick.act, duration, target_key);
             }
         }
-        if goes_on {
-            self.schedule_strike(number as usize);
+        if is_periodic {
+            self.schedule_injection(index as usize);
         }
     }
 }
 
 impl<S: System> World<S> {
-    /// Returns true if this act leaves a majority of disks that were never damaged or wiped.
-    fn is_survivable(&self, act: &Act, luck: Key) -> bool {
-        let (Act::Damage(target) | Act::Wipe(target)) = act else { return true };
-        let hurt = self.node_set(|node| self.environment.processes[node.slot()].disk.hurt);
-        let all = hurt | self.pick(*target, luck).unwrap_or(0);
-        all.count_ones() <= self.members().voters.count_ones().saturating_sub(1) / 2
+    /// Returns true if the action leaves a majority of disks that were never corrupted or wiped.
+    fn is_survivable(&self, action: &Action, key: Key) -> bool {
+        let (Action::Damage(target) | Action::Wipe(target)) = action else { return true };
+        let lost_data = self.node_set(|node| self.environment.processes[node.slot()].disk.ever_lost_data);
+        let affected = lost_data | self.select_nodes(*target, key).unwrap_or(0);
+        affected.count_ones() <= self.current_members().voters.count_ones().saturating_sub(1) / 2
     }
 }
 
-/// Which weight a draw falls on; `None` if all weights are 0.
-fn weighted(weights: &[u32], draw: u64) -> Option<usize> {
+/// Picks an index with probability proportional to its weight; `None` if all weights are 0.
+fn weighted_index(weights: &[u32], draw: u64) -> Option<usize> {
     let total: u64 = weights.iter().map(|&weight| u64::from(weight)).sum();
-    let mut left = between(draw, 0, total.checked_sub(1)?);
+    let mut remaining = between(draw, 0, total.checked_sub(1)?);
     weights.iter().position(|&weight| {
-        let here = left < u64::from(weight);
-        left = left.saturating_sub(u64::from(weight));
-        here
+        let is_selected = remaining < u64::from(weight);
+        remaining = remaining.saturating_sub(u64::from(weight));
+        is_selected
     })
 }
 
@@ -194,13 +195,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn picks_fall_as_their_weights_say() {
+    fn weighted_index_follows_the_weights() {
         let key = Key::new(3, Purpose::Nemesis, 0);
         let mut counts = [0; 3];
-        for n in 0..4_000 {
-            counts[weighted(&[1, 0, 3], key.draw(n)).unwrap()] += 1;
+        for i in 0..4_000 {
+            counts[weighted_index(&[1, 0, 3], key.draw(i)).unwrap()] += 1;
         }
         assert!((900..1_100).contains(&counts[0]) && counts[1] == 0, "{counts:?}");
-        assert_eq!((weighted(&[0, 0], 5), weighted(&[], 5)), (None, None));
+        assert_eq!((weighted_index(&[0, 0], 5), weighted_index(&[], 5)), (None, None));
     }
 }

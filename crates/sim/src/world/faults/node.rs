@@ -2,34 +2,33 @@
 //!
 //! Other modules decide which fault happens, when, and for how long.
 
-use crate::contract_types::{Alarm, Leases};
+use crate::contract_types::{Leases, TimerId};
 use crate::environment::Environment;
-use crate::node::disk::Condition;
-use crate::node::process::{Effect, Input, TimerState};
-use crate::queue::event::Scheduled;
-use crate::record::trace::{Detail, DiskState, What};
+use crate::node::disk::DiskCondition;
+use crate::node::process::{DeferredEffect, Input, TimerState};
+use crate::queue::event::ScheduledEvent;
+use crate::record::trace::{Detail, DiskState, RecordKind};
 use crate::replica::{ElectionTimer, System};
 use crate::world::World;
 use crate::world::faults::nemesis::Wipe;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::plan::{Ask, CrashLeaves};
+use whitewater_scenario::plan::{CrashMode, ScriptedRequest};
 use whitewater_scenario::predicate::Aspects;
 
 impl<S: System> World<S> {
-    /// Connects two nodes again and tells both, or tries it again later.
-    pub(crate) fn connect(&mut self, a: NodeId, b: NodeId) {
+    /// Reconnects two nodes and notifies both, or schedules another attempt.
+    pub(crate) fn reconnect(&mut self, a: NodeId, b: NodeId) {
         if self.environment.connect(a, b) {
             self.receive(a, Input::Connected(b));
             self.receive(b, Input::Connected(a));
         } else {
-            self.environment.schedule(self.environment.timing.heartbeat, Scheduled::Connect(a, b));
+            self.environment.schedule(self.environment.timing.heartbeat, ScheduledEvent::Connect(a, b));
         }
     }
 
-    /// Crashes a process. It loses its memory, and its disk keeps only a drawn part of the records that were not
-    /// durable.
+    /// Crashes a process. It loses its memory, and its disk keeps a random subset of unsynced records.
     pub(crate) fn crash(&mut self, node: NodeId) {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
@@ -37,22 +36,22 @@ impl<S: System> World<S> {
             return;
         }
         let unsynced = process.disk.unsynced();
-        let survivors = match environment.crash_leaves {
-            CrashLeaves::Some => process.disk.survivors(process.disk_key),
-            CrashLeaves::Nothing => 0,
-            CrashLeaves::All => unsynced,
-            CrashLeaves::Any => process.disk.scatter(process.disk_key),
+        let survivors = match environment.crash_survival {
+            CrashMode::Some => process.disk.draw_surviving_prefix(process.disk_key),
+            CrashMode::Nothing => 0,
+            CrashMode::All => unsynced,
+            CrashMode::Any => process.disk.lose_random_records(process.disk_key),
         };
-        environment.land(node, survivors);
-        if environment.crash_leaves == CrashLeaves::Some {
-            environment.tear(node);
+        environment.make_durable(node, survivors);
+        if environment.crash_survival == CrashMode::Some {
+            environment.maybe_tear_write(node);
         }
-        environment.processes[node.slot()].disk.forget_unsynced();
-        let (at, look) = (environment.at(node), environment.looks[node.slot()]);
-        if look.role == Role::Leader {
-            environment.gauges.leader_crashed(look.term, environment.now);
+        environment.processes[node.slot()].disk.discard_unsynced();
+        let (at, observation) = (environment.at(node), environment.observations[node.slot()]);
+        if observation.role == Role::Leader {
+            environment.gauges.on_leader_crash(observation.term, environment.now);
         }
-        if environment.checked {
+        if environment.checks_enabled {
             environment.checks.crashed(at);
         }
         if survivors < unsynced {
@@ -60,25 +59,29 @@ impl<S: System> World<S> {
         }
         environment.digest.absorb(environment.now << 8 | u64::from(node.0), survivors as u64);
         let lost = (unsynced - survivors) as u64;
-        environment.note(node, What::Crashed, Detail { a: survivors as u64, b: lost, ..Detail::default() });
+        environment.record(
+            node,
+            RecordKind::Crashed,
+            Detail { a: survivors as u64, b: lost, ..Detail::default() },
+        );
         environment.disconnect_all(node);
-        self.forget(node);
+        self.discard_volatile_state(node);
     }
 
     /// Drops the remaining effects of a process.
-    fn drop_list(&mut self, node: NodeId) {
+    fn discard_deferred_effects(&mut self, node: NodeId) {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
         process.blocked = false;
-        for effect in process.list.drain() {
-            if let Effect::Send(slot) = effect {
+        for effect in process.deferred_effects.drain() {
+            if let DeferredEffect::Send(slot) = effect {
                 environment.messages.release(slot);
             }
         }
     }
 
-    fn forget(&mut self, node: NodeId) {
-        self.drop_list(node);
+    fn discard_volatile_state(&mut self, node: NodeId) {
+        self.discard_deferred_effects(node);
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
         for input in process.inbox.drain() {
@@ -86,24 +89,24 @@ impl<S: System> World<S> {
                 environment.messages.release(slot);
             }
         }
-        process.lose_memory();
-        environment.states.lose(node);
-        environment.news = Aspects::ALL;
-        let held = environment.looks[node.slot()].last_index;
-        environment.entries = environment.entries.saturating_sub(held);
-        environment.looks[node.slot()] = Observation::default();
+        process.clear_volatile_state();
+        environment.states.reset_node(node);
+        environment.changed_aspects = Aspects::ALL;
+        let log_entries = environment.observations[node.slot()].last_index;
+        environment.stored_entries = environment.stored_entries.saturating_sub(log_entries);
+        environment.observations[node.slot()] = Observation::default();
         self.replicas[node.slot()] = None;
     }
 
     /// Starts those of the nodes that are down. Also cancels the crashes that are planned for any of them.
     pub(crate) fn restart(&mut self, nodes: u64) {
-        self.each(nodes, |world, node| {
+        self.for_each_node(nodes, |world, node| {
             world.environment.processes[node.slot()].crash_after = None;
             if !world.environment.processes[node.slot()].up {
                 // Some Rafts resume their leadership, and could hear from no one while they were down.
-                world.contact.resumes(world.environment.at(node));
+                world.step_down.on_resume(world.environment.at(node));
                 world.start_node(node);
-                world.work(node);
+                world.drain_inbox(node);
             }
         });
     }
@@ -113,143 +116,149 @@ impl<S: System> World<S> {
         let process = &mut self.environment.processes[node.slot()];
         if process.up {
             process.paused = true;
-            self.environment.note(node, What::Paused, Detail::default());
+            self.environment.record(node, RecordKind::Paused, Detail::default());
         }
     }
 
-    /// Lets those of the processes continue that are paused.
+    /// Resumes those of `nodes` that are paused.
     pub(crate) fn resume(&mut self, nodes: u64) {
-        self.each(nodes, |world, node| {
+        self.for_each_node(nodes, |world, node| {
             let process = &mut world.environment.processes[node.slot()];
             if !std::mem::take(&mut process.paused) {
                 return;
             }
-            let unblocked = std::mem::take(&mut process.unblocked);
-            world.environment.note(node, What::Resumed, Detail::default());
-            world.contact.resumes(world.environment.at(node));
-            if unblocked {
+            let sync_done = std::mem::take(&mut process.sync_done_while_paused);
+            world.environment.record(node, RecordKind::Resumed, Detail::default());
+            world.step_down.on_resume(world.environment.at(node));
+            if sync_done {
                 world.unblock(node);
             } else {
-                world.work(node);
+                world.drain_inbox(node);
             }
         });
     }
 
-    /// Lets the election timer of a node fire now. A leader and a node that is down have none. A node that counts ticks
-    /// gets the event, too, because it measures its election timeout by itself.
-    pub(crate) fn time_out(&mut self, node: NodeId) {
+    /// Fires a node's election timer now. Leaders and stopped nodes have none. A tick-based node also
+    /// gets the event, although it measures its own election timeout.
+    pub(crate) fn force_election_timeout(&mut self, node: NodeId) {
         if self.can_time_out(node) {
             let now = self.environment.now;
-            self.environment.processes[node.slot()].timer(Alarm::ELECTION).deadline = now;
-            self.receive(node, Input::Timer(Alarm::ELECTION, now));
-        } else if self.systems.of(node).election_timer() == ElectionTimer::Unforceable {
-            self.environment.note_log(node, "`timeout` has no effect: the election timer is unforceable");
+            self.environment.processes[node.slot()].timer(TimerId::ELECTION).deadline = now;
+            self.receive(node, Input::Timer(TimerId::ELECTION, now));
+        } else if self.systems.for_node(node).election_timer() == ElectionTimer::Unforceable {
+            self.environment.record_log(node, "`timeout` has no effect: the election timer is unforceable");
         }
     }
 
-    /// Returns true if [`World::time_out`] has an effect on this node.
+    /// Returns true if [`World::force_election_timeout`] has an effect on this node.
     pub(crate) fn can_time_out(&self, node: NodeId) -> bool {
-        let leads = self.environment.looks[node.slot()].role == Role::Leader;
+        let is_leader = self.environment.observations[node.slot()].role == Role::Leader;
         let process = &self.environment.processes[node.slot()];
         let [election, interval] = &process.timers;
-        let counts = interval.is_set() || process.numbered.iter().any(TimerState::is_set);
-        match self.systems.of(node).election_timer() {
-            ElectionTimer::Simulated => election.is_set() || counts && !leads,
-            ElectionTimer::Own => process.up && !leads,
+        let counts_ticks = interval.is_set() || process.custom_timers.iter().any(TimerState::is_set);
+        match self.systems.for_node(node).election_timer() {
+            ElectionTimer::Simulated => election.is_set() || counts_ticks && !is_leader,
+            ElectionTimer::Own => process.up && !is_leader,
             ElectionTimer::Unforceable => false,
         }
     }
 
-    /// Lets the interval timer of a node fire now, if it is set.
-    pub(crate) fn beat(&mut self, node: NodeId) {
+    /// Fires a node's interval timer now, if it is set.
+    pub(crate) fn force_heartbeat(&mut self, node: NodeId) {
         let now = self.environment.now;
         let [_, interval] = &mut self.environment.processes[node.slot()].timers;
         if interval.is_set() {
             interval.deadline = now;
-            self.receive(node, Input::Timer(Alarm::INTERVAL, now));
+            self.receive(node, Input::Timer(TimerId::INTERVAL, now));
         }
     }
 
-    /// Lets the client of `Act::Request` ask a node for a write.
-    pub(crate) fn ask(&mut self, node: NodeId) {
+    /// Sends a write to `node` from the client of `Act::Request`.
+    pub(crate) fn send_scripted_write(&mut self, node: NodeId) {
         let environment = &mut self.environment;
-        let asked = environment.clients.narrate(node, environment.now, &environment.keys);
-        environment.invoke(&asked);
-        self.watch.completions.sent(asked.request.command);
+        let operation = environment.clients.scripted_write(node, environment.now, &environment.keys);
+        environment.invoke(&operation);
+        self.watch.completions.record_sent(operation.request.command);
         if environment.processes[node.slot()].up {
-            self.tell_request(node, asked.request.command);
-            self.receive(node, Input::Request(asked.request));
+            self.log_request(node, operation.request.command);
+            self.receive(node, Input::Request(operation.request));
         }
     }
 
-    /// Lets a client of `Act::Ask` ask a node for something.
-    pub(crate) fn ask_for(&mut self, node: NodeId, client: u32, ask: Ask) {
+    /// Sends a request to `node` from a client of `Act::Ask`.
+    pub(crate) fn send_scripted_request(&mut self, node: NodeId, client: u32, request: ScriptedRequest) {
         let environment = &mut self.environment;
-        let told = environment.clients.told(client, ask, node, environment.now, &environment.keys);
-        let Some(asked) = told else { return };
-        match ask {
-            Ask::Again => environment.note_client(What::AskedAgain, node, asked.request.command),
-            Ask::Get(_) | Ask::Put(_) | Ask::Append(_) | Ask::CompareAndSet(_) => environment.invoke(&asked),
+        let started =
+            environment.clients.scripted_request(client, request, node, environment.now, &environment.keys);
+        let Some(operation) = started else { return };
+        match request {
+            ScriptedRequest::Again => {
+                environment.record_client(RecordKind::AskedAgain, node, operation.request.command)
+            }
+            ScriptedRequest::Get(_)
+            | ScriptedRequest::Put(_)
+            | ScriptedRequest::Append(_)
+            | ScriptedRequest::CompareAndSet(_) => environment.invoke(&operation),
         }
-        self.watch.completions.sent(asked.request.command);
+        self.watch.completions.record_sent(operation.request.command);
         if environment.processes[node.slot()].up {
-            self.tell_request(node, asked.request.command);
-            self.receive(node, Input::Request(asked.request));
+            self.log_request(node, operation.request.command);
+            self.receive(node, Input::Request(operation.request));
         }
     }
 
     /// Tells a process that a write or a sync has failed. The remaining effects of its step do not happen, and the
     /// failure is the next event that it handles.
-    pub(crate) fn tell_failure(&mut self, node: NodeId) {
-        self.drop_list(node);
+    pub(crate) fn deliver_disk_failure(&mut self, node: NodeId) {
+        self.discard_deferred_effects(node);
         let process = &mut self.environment.processes[node.slot()];
-        process.failed = false;
+        process.disk_failed = false;
         process.inbox.push_front(Input::DiskFailed);
-        self.work(node);
+        self.drain_inbox(node);
     }
 
     /// Sets whether the disk of a node accepts writes and syncs.
-    pub(crate) fn set_condition(&mut self, node: NodeId, condition: Condition) {
+    pub(crate) fn set_disk_condition(&mut self, node: NodeId, condition: DiskCondition) {
         let disk = &mut self.environment.processes[node.slot()].disk;
         if std::mem::replace(&mut disk.condition, condition) != condition {
             let state = match condition {
-                Condition::Works => DiskState::Works,
-                Condition::Full => DiskState::Full,
-                Condition::Failing => DiskState::Failing,
+                DiskCondition::Healthy => DiskState::Works,
+                DiskCondition::Full => DiskState::Full,
+                DiskCondition::Failing => DiskState::Failing,
             };
-            self.environment.note(node, What::Disk(state), Detail::default());
+            self.environment.record(node, RecordKind::Disk(state), Detail::default());
         }
     }
 
-    /// Stalls the disk of a node.
-    pub(crate) fn stall(&mut self, node: NodeId) {
+    pub(crate) fn stall_disk(&mut self, node: NodeId) {
         self.environment.processes[node.slot()].disk.stalled = true;
-        self.environment.note(node, What::Disk(DiskState::Stalled), Detail::default());
+        self.environment.record(node, RecordKind::Disk(DiskState::Stalled), Detail::default());
     }
 
-    /// Ends the stall of a disk. The syncs that it has delayed finish, in their order.
-    pub(crate) fn unstall(&mut self, node: NodeId) {
+    /// Ends a disk stall. The delayed syncs complete in order.
+    pub(crate) fn unstall_disk(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
         if !std::mem::take(&mut process.disk.stalled) {
             return;
         }
-        let (late, life) = (std::mem::take(&mut process.disk.late), process.life);
-        self.environment.note(node, What::Disk(DiskState::Works), Detail::default());
-        for _ in 0..late {
-            self.synced(node, life);
+        let (stalled_syncs, incarnation) =
+            (std::mem::take(&mut process.disk.stalled_syncs), process.incarnation);
+        self.environment.record(node, RecordKind::Disk(DiskState::Works), Detail::default());
+        for _ in 0..stalled_syncs {
+            self.on_sync_done(node, incarnation);
         }
     }
 
     /// Damages synced records of a node. The node will not start again.
-    pub(crate) fn damage(&mut self, node: NodeId) {
+    pub(crate) fn corrupt_disk(&mut self, node: NodeId) {
         let disk = &mut self.environment.processes[node.slot()].disk;
-        (disk.damaged, disk.hurt) = (true, true);
-        self.environment.note(node, What::Disk(DiskState::Damaged), Detail::default());
+        (disk.damaged, disk.ever_lost_data) = (true, true);
+        self.environment.record(node, RecordKind::Disk(DiskState::Damaged), Detail::default());
     }
 
     /// Crashes a node and empties its disk. If it has left the cluster, it comes back as a new node.
     pub(crate) fn wipe(&mut self, node: NodeId) {
-        let members = self.roster.committed.members().everybody() | self.members().everybody();
+        let members = self.membership.committed.members().all_nodes() | self.current_members().all_nodes();
         let is_member = members & node.bit() != 0;
         self.crash(node);
         let environment = &mut self.environment;
@@ -262,8 +271,8 @@ impl<S: System> World<S> {
             });
         }
         disk.wipe();
-        environment.note(node, What::Disk(DiskState::Wiped), Detail::default());
-        if environment.checked {
+        environment.record(node, RecordKind::Disk(DiskState::Wiped), Detail::default());
+        if environment.checks_enabled {
             let at = environment.at(node);
             environment.checks.wiped(at);
             if !is_member {
@@ -276,51 +285,57 @@ impl<S: System> World<S> {
     pub(crate) fn set_clock_rate(&mut self, node: NodeId, rate: Option<u32>) {
         let environment = &mut self.environment;
         let rate = environment.processes[node.slot()].clock.set_rate(rate, environment.now);
-        let patience =
-            environment.processes[node.slot()].clock.takes(environment.timing.election_timeout_min);
-        environment.checks.hears_leaders_for(node, patience);
-        self.contact.forget(node);
-        environment.note(node, What::ClockRate, Detail { a: u64::from(rate), ..Detail::default() });
-        self.compare_clocks(false);
+        let min_timeout = environment.processes[node.slot()]
+            .clock
+            .to_virtual_duration(environment.timing.election_timeout_min);
+        environment.checks.set_min_election_timeout(node, min_timeout);
+        self.step_down.untrack(node);
+        environment.record(node, RecordKind::ClockRate, Detail { a: u64::from(rate), ..Detail::default() });
+        self.check_lease_drift(false);
     }
 
-    /// Sets a node's clock ahead. What it has promised for some time by this clock ends sooner than others may expect, so
-    /// nobody is accused of that.
-    pub(crate) fn set_clock_ahead(&mut self, node: NodeId, by: Nanos) {
+    /// Jumps a node's clock forward. Its time-based guarantees then expire early, so the checks that
+    /// depend on them are relaxed.
+    pub(crate) fn set_clock_ahead(&mut self, node: NodeId, delta: Nanos) {
         let environment = &mut self.environment;
         let clock = &mut environment.processes[node.slot()].clock;
-        clock.set_ahead(by);
+        clock.jump_forward(delta);
         let rate = clock.rate();
-        environment.checks.hears_leaders_for(node, 0);
-        self.contact.forget(node);
-        let detail = Detail { a: u64::from(rate), b: by / 1_000_000, ..Detail::default() };
-        environment.note(node, What::ClockRate, detail);
+        environment.checks.set_min_election_timeout(node, 0);
+        self.step_down.untrack(node);
+        let detail = Detail { a: u64::from(rate), b: delta / 1_000_000, ..Detail::default() };
+        environment.record(node, RecordKind::ClockRate, detail);
         if environment.leases != Leases::Off {
             environment.leases = Leases::Outrun;
         }
     }
 
-    /// A node with leases has started, or a clock has changed its rate. Notes it if the clocks differ by more than leases
-    /// allow for.
-    pub(crate) fn compare_clocks(&mut self, has_leases: bool) {
+    /// Marks leases as unsound if clock rates differ by more than `lease_drift`. Called when a node
+    /// with leases starts, and when a clock rate changes.
+    pub(crate) fn check_lease_drift(&mut self, has_leases: bool) {
         let rates = || self.environment.processes.iter().map(|process| u64::from(process.clock.rate()));
         let (slowest, fastest) = (rates().min().unwrap_or(1), rates().max().unwrap_or(1));
-        let allowed = self.plan.system.options.get("lease_drift").copied().unwrap_or(0);
+        let max_drift_percent = self.plan.system.options.get("lease_drift").copied().unwrap_or(0);
         let leases = &mut self.environment.leases;
         if has_leases || *leases != Leases::Off {
-            let is_outrun = fastest * 100 > slowest * (100 + allowed);
-            *leases = (*leases).max(if is_outrun { Leases::Outrun } else { Leases::Sound });
+            let exceeds_bound = fastest * 100 > slowest * (100 + max_drift_percent);
+            *leases = (*leases).max(if exceeds_bound { Leases::Outrun } else { Leases::Sound });
         }
     }
 }
 
 impl Environment {
-    /// Draws whether a crash tears the first record that it loses.
-    fn tear(&mut self, node: NodeId) {
+    /// Randomly tears the first record that a crash loses.
+    fn maybe_tear_write(&mut self, node: NodeId) {
         let process = &mut self.processes[node.slot()];
-        let Some(torn) = process.disk.tear(process.disk_key) else { return };
-        let (readable, of) = (torn.suffix.as_ref().map_or(0, |(_, entries)| entries.len()), torn.of);
+        let Some(torn) = process.disk.draw_torn_write(process.disk_key) else { return };
+        let (readable, entry_count) =
+            (torn.suffix.as_ref().map_or(0, |(_, entries)| entries.len()), torn.entry_count);
         self.mark(Marker::WriteTorn);
-        self.note(node, What::Torn, Detail { a: readable as u64, b: of as u64, ..Detail::default() });
+        self.record(
+            node,
+            RecordKind::Torn,
+            Detail { a: readable as u64, b: entry_count as u64, ..Detail::default() },
+        );
     }
 }

@@ -1,31 +1,31 @@
-//! The timeline: the acts that a scenario lists, each due at a time or when a predicate becomes true.
+//! The timeline: a scenario's scripted actions, each due at a time or when a predicate becomes true.
 //!
-//! An act with a predicate begins to wait for it when the act before it has been done, or at the start if the scenario
-//! says so. An act whose target is a role waits until a node has that role.
+//! An action with a predicate is armed once the previous action has run, or from the start if the
+//! scenario says so. An action that targets a role waits until a node has that role.
 
-use crate::queue::event::Scheduled;
-use crate::record::trace::What;
+use crate::queue::event::ScheduledEvent;
+use crate::record::trace::RecordKind;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::expectations::span;
-use crate::world::faults::Sequel;
+use crate::world::expectations::format_duration;
+use crate::world::faults::FollowUp;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::chance::{Key, Keys, Purpose};
+use whitewater_scenario::draws::{Key, Keys, Purpose};
 use whitewater_scenario::internal::timeline_actions;
-use whitewater_scenario::plan::{Act, Due, Plan, Traffic};
+use whitewater_scenario::plan::{Action, Plan, TrafficAction, Trigger};
 use whitewater_scenario::predicate::{Aspects, Condition};
-use whitewater_scenario::scenario::steers;
+use whitewater_scenario::scenario::is_terminal_control;
 
-/// How far an act is.
+/// The execution state of a timeline action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Progress {
-    /// Its time has not come, or the act before it has not been done.
-    Ahead,
+enum ActionState {
+    /// It is not yet due, or the previous action has not run.
+    Pending,
     /// It waits for its predicate.
     Armed,
-    /// It is due, but no node fits its target yet.
-    Waiting,
-    /// It has been done.
+    /// It is due, but no node matches its target yet.
+    AwaitingTarget,
+    /// It has run.
     Done,
 }
 
@@ -33,153 +33,161 @@ enum Progress {
 #[derive(Debug)]
 pub(crate) struct Timeline {
     key: Key,
-    progress: Vec<Progress>,
+    states: Vec<ActionState>,
     /// The condition that each action waits for.
     triggers: Vec<Option<Condition>>,
     /// Why each admin action could not run when it was last tried.
     obstacles: Vec<Option<&'static str>>,
-    /// How many acts wait for something that any step may change.
-    restless: usize,
-    /// How to undo the acts that stay in force when the cluster settles.
-    pub standing: Vec<Sequel>,
+    /// How many actions are armed or waiting for a target, and so must be polled after each step.
+    watched_count: usize,
+    /// The follow-ups of the faults that stay active during recovery.
+    pub permanent: Vec<FollowUp>,
 }
 
 impl Timeline {
-    /// The timeline of a run.
     pub(crate) fn new(plan: &Plan, keys: &Keys) -> Self {
         let key = keys.key(Purpose::Timeline, 0);
         let triggers: Vec<_> = timeline_actions(plan).map(|action| action.trigger()).collect();
-        let progress = vec![Progress::Ahead; triggers.len()];
+        let states = vec![ActionState::Pending; triggers.len()];
         let obstacles = vec![None; triggers.len()];
-        let mut timeline = Self { key, progress, triggers, obstacles, restless: 0, standing: Vec::new() };
-        for (number, entry) in plan.actions().enumerate() {
-            if number == 0 || matches!(entry.due, Due::Whenever(..)) {
-                timeline.arm(number);
+        let mut timeline = Self { key, states, triggers, obstacles, watched_count: 0, permanent: Vec::new() };
+        for (index, entry) in plan.actions().enumerate() {
+            if index == 0 || matches!(entry.due, Trigger::Whenever(..)) {
+                timeline.arm(index);
             }
         }
         timeline
     }
 
-    /// The acts that are due at a fixed time, with that time.
-    pub(crate) fn fixed(&self, plan: &Plan) -> Vec<(u32, Nanos)> {
-        let due = |(number, act): (usize, &whitewater_scenario::plan::TimelineAct)| match act.due {
-            Due::At(time) => Some((number as u32, time)),
-            Due::When(..) | Due::Whenever(..) => None,
+    /// The index and due time of each action that has a fixed time.
+    pub(crate) fn fixed_time_actions(&self, plan: &Plan) -> Vec<(u32, Nanos)> {
+        let due = |(index, entry): (usize, &whitewater_scenario::plan::TimelineEntry)| match entry.due {
+            Trigger::At(time) => Some((index as u32, time)),
+            Trigger::When(..) | Trigger::Whenever(..) => None,
         };
         plan.timeline.iter().enumerate().filter_map(due).collect()
     }
 
-    /// The acts that were not done: each with its number, counted from 1, its note, and the reason.
-    pub(crate) fn undone(&self, plan: &Plan) -> Vec<String> {
-        let undone = (0..plan.timeline.len()).filter(|&place| self.progress[place] != Progress::Done);
-        let told = |place: usize| {
-            let note = plan.timeline[place].note.as_ref();
-            let note = note.map_or_else(String::new, |note| format!(" (\"{}\")", note.replace(steers, " ")));
-            format!("timeline action {}{note} never ran: {}", place + 1, self.lacks(plan, place))
+    /// Describes each action that never ran: its 1-based number, its note, and the reason.
+    pub(crate) fn describe_unexecuted(&self, plan: &Plan) -> Vec<String> {
+        let unexecuted = (0..plan.timeline.len()).filter(|&index| self.states[index] != ActionState::Done);
+        let describe = |index: usize| {
+            let note = plan.timeline[index].note.as_ref();
+            let note = note.map_or_else(String::new, |note| {
+                format!(" (\"{}\")", note.replace(is_terminal_control, " "))
+            });
+            format!("timeline action {}{note} never ran: {}", index + 1, self.reason_not_run(plan, index))
         };
-        undone.map(told).collect()
+        unexecuted.map(describe).collect()
     }
 
-    /// Why an act was not done.
-    fn lacks(&self, plan: &Plan, place: usize) -> String {
-        let is_next = place == 0 || self.progress[place - 1] == Progress::Done;
-        let predicate = self.triggers[place].as_ref().map(Condition::to_string).unwrap_or_default();
-        match (&plan.timeline[place].due, self.progress[place]) {
-            (_, Progress::Waiting) => {
-                self.obstacles[place].unwrap_or("no node or message matched its target").to_owned()
+    /// Explains why an action never ran.
+    fn reason_not_run(&self, plan: &Plan, index: usize) -> String {
+        let is_next = index == 0 || self.states[index - 1] == ActionState::Done;
+        let predicate = self.triggers[index].as_ref().map(Condition::to_string).unwrap_or_default();
+        match (&plan.timeline[index].due, self.states[index]) {
+            (_, ActionState::AwaitingTarget) => {
+                self.obstacles[index].unwrap_or("no node or message matched its target").to_owned()
             }
-            (Due::When(..) | Due::Whenever(..), Progress::Armed) => {
+            (Trigger::When(..) | Trigger::Whenever(..), ActionState::Armed) => {
                 format!("it was still waiting for `{predicate}` at the end of `run_for`")
             }
-            (Due::When(..), _) if !is_next => format!("it was waiting for action {place}"),
-            (Due::When(_, after) | Due::Whenever(_, after), _) => {
-                format!("it was due {} after `{predicate}`, past the end of `run_for`", span(*after))
+            (Trigger::When(..), _) if !is_next => format!("it was waiting for action {index}"),
+            (Trigger::When(_, delay) | Trigger::Whenever(_, delay), _) => {
+                format!(
+                    "it was due {} after `{predicate}`, past the end of `run_for`",
+                    format_duration(*delay)
+                )
             }
-            (Due::At(time), _) => format!("it was due at {}, past the end of `run_for`", span(*time)),
+            (Trigger::At(time), _) => {
+                format!("it was due at {}, past the end of `run_for`", format_duration(*time))
+            }
         }
     }
 
-    /// Lets an act with a predicate wait for it.
-    fn arm(&mut self, number: usize) {
-        if self.triggers[number].is_some() {
-            self.set(number, Progress::Armed);
+    /// Starts watching an action's predicate, if it has one.
+    fn arm(&mut self, index: usize) {
+        if self.triggers[index].is_some() {
+            self.set_state(index, ActionState::Armed);
         }
     }
 
-    /// Notes that an act has been done. The next one may have waited for that.
-    fn done(&mut self, plan: &Plan, number: usize) {
-        self.set(number, Progress::Done);
-        if plan.timeline.get(number + 1).is_some_and(|act| matches!(act.due, Due::When(..))) {
-            self.arm(number + 1);
+    /// Marks an action as done, and arms the next one if it was waiting for that.
+    fn mark_done(&mut self, plan: &Plan, index: usize) {
+        self.set_state(index, ActionState::Done);
+        if plan.timeline.get(index + 1).is_some_and(|entry| matches!(entry.due, Trigger::When(..))) {
+            self.arm(index + 1);
         }
     }
 
-    fn set(&mut self, number: usize, progress: Progress) {
-        let restless = |progress| matches!(progress, Progress::Armed | Progress::Waiting);
-        self.restless -= usize::from(restless(self.progress[number]));
-        self.restless += usize::from(restless(progress));
-        self.progress[number] = progress;
+    fn set_state(&mut self, index: usize, state: ActionState) {
+        let is_watched = |state| matches!(state, ActionState::Armed | ActionState::AwaitingTarget);
+        self.watched_count -= usize::from(is_watched(self.states[index]));
+        self.watched_count += usize::from(is_watched(state));
+        self.states[index] = state;
     }
 }
 
 impl<S: System> World<S> {
-    /// Does an act of the timeline that is due, unless the settle phase has begun.
-    pub(crate) fn timeline_act(&mut self, number: u32) {
-        if self.settle.is_some() {
+    /// Runs a timeline action that is due, unless recovery has begun.
+    pub(crate) fn run_timeline_action(&mut self, index: u32) {
+        if self.recovery.is_some() {
             return;
         }
-        let number = number as usize;
-        let act = self.plan.timeline[number].clone();
-        let luck = self.timeline.key.subkey(number as u64);
+        let index = index as usize;
+        let entry = self.plan.timeline[index].clone();
+        let key = self.timeline.key.subkey(index as u64);
         let requests = self.request_counts();
-        let Some(sequel) = self.perform(&act.act, act.lasts, luck) else {
-            self.environment.news = Aspects::ALL;
-            self.timeline.obstacles[number] = self.admin_obstacle(&act.act, luck);
-            return self.timeline.set(number, Progress::Waiting);
+        let Some(follow_up) = self.perform(&entry.act, entry.lasts, key) else {
+            self.environment.changed_aspects = Aspects::ALL;
+            self.timeline.obstacles[index] = self.admin_obstacle(&entry.act, key);
+            return self.timeline.set_state(index, ActionState::AwaitingTarget);
         };
-        self.track_completion(number, requests);
-        if act.standing {
-            self.timeline.standing.push(sequel);
+        self.track_completion(index, requests);
+        if entry.standing {
+            self.timeline.permanent.push(follow_up);
         }
-        self.environment.note_cluster(What::Act, number as u64 + 1, 0);
-        self.timeline.done(&self.plan, number);
-        self.environment.news = Aspects::ALL;
-        self.watch();
+        self.environment.record_cluster(RecordKind::Act, index as u64 + 1, 0);
+        self.timeline.mark_done(&self.plan, index);
+        self.environment.changed_aspects = Aspects::ALL;
+        self.after_event();
     }
 
-    /// Schedules the acts whose predicate or target has come true with the last step.
-    pub(crate) fn watch_timeline(&mut self) {
-        if self.timeline.restless == 0 || self.settle.is_some() {
+    /// Schedules the actions whose predicate became true, or whose target appeared, in the last step.
+    pub(crate) fn poll_timeline(&mut self) {
+        if self.timeline.watched_count == 0 || self.recovery.is_some() {
             return;
         }
-        for number in 0..self.plan.timeline.len() {
-            match self.timeline.progress[number] {
-                Progress::Armed => self.watch_armed(number),
-                Progress::Waiting => self.watch_waiting(number),
-                Progress::Ahead | Progress::Done => {}
+        for index in 0..self.plan.timeline.len() {
+            match self.timeline.states[index] {
+                ActionState::Armed => self.poll_armed_action(index),
+                ActionState::AwaitingTarget => self.poll_waiting_action(index),
+                ActionState::Pending | ActionState::Done => {}
             }
         }
     }
 
-    fn watch_armed(&mut self, number: usize) {
-        let Some((_, after)) = self.plan.timeline[number].due.condition() else { return };
-        if self.timeline.triggers[number].as_ref().is_some_and(|when| when.holds(&self.view())) {
-            self.timeline.set(number, Progress::Ahead);
-            self.environment.schedule(after, Scheduled::Act(number as u32));
+    fn poll_armed_action(&mut self, index: usize) {
+        let Some((_, delay)) = self.plan.timeline[index].due.condition() else { return };
+        if self.timeline.triggers[index].as_ref().is_some_and(|trigger| trigger.holds(&self.view())) {
+            self.timeline.set_state(index, ActionState::Pending);
+            self.environment.schedule(delay, ScheduledEvent::Action(index as u32));
         }
     }
 
-    fn watch_waiting(&mut self, number: usize) {
-        let luck = self.timeline.key.subkey(number as u64);
-        let act = &self.plan.timeline[number].act;
-        let fits = match act.target() {
-            Some(_) if matches!(act, Act::Traffic(Traffic::CutQuorum(_))) => self.can_be_directed(act, luck),
-            Some(target) => self.pick(target, luck).is_some() && self.can_be_asked_for(act),
-            None => matches!(act, Act::Traffic(_)) && self.can_be_directed(act, luck),
+    fn poll_waiting_action(&mut self, index: usize) {
+        let key = self.timeline.key.subkey(index as u64);
+        let action = &self.plan.timeline[index].act;
+        let is_runnable = match action.target() {
+            Some(_) if matches!(action, Action::Traffic(TrafficAction::CutQuorum(_))) => {
+                self.can_apply_traffic_action(action, key)
+            }
+            Some(target) => self.select_nodes(target, key).is_some() && self.has_admin_targets(action),
+            None => matches!(action, Action::Traffic(_)) && self.can_apply_traffic_action(action, key),
         };
-        if fits {
-            self.timeline.set(number, Progress::Ahead);
-            self.environment.schedule(0, Scheduled::Act(number as u32));
+        if is_runnable {
+            self.timeline.set_state(index, ActionState::Pending);
+            self.environment.schedule(0, ScheduledEvent::Action(index as u32));
         }
     }
 }

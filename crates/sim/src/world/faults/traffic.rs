@@ -1,94 +1,102 @@
-//! Acts on the traffic between nodes, for which roles or chance decide who is meant.
+//! Actions on inter-node traffic whose endpoints are chosen by role or at random.
 
-use crate::environment::flight::Envelope;
+use crate::environment::node_messages::Envelope;
 use crate::net::network::grouped;
-use crate::net::payloads::Sent;
+use crate::net::payloads::SentSlots;
 use crate::net::stragglers::Straggler;
-use crate::record::trace::{Shape, What};
+use crate::record::trace::{RecordKind, Shape};
 use crate::replica::System;
 use crate::world::World;
-use crate::world::faults::Sequel;
-use crate::world::faults::targets::draw_some;
+use crate::world::faults::FollowUp;
+use crate::world::faults::targets::draw_nodes;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::chance::{Key, between};
-use whitewater_scenario::plan::{Act, Interference, MessagePick, Messages, Nth, Straggle, Target, Traffic};
+use whitewater_scenario::draws::{Key, between};
+use whitewater_scenario::plan::{
+    Action, Interference, MessageFilter, MessageSelector, Nth, Straggle, Target, TrafficAction,
+};
 
-/// The addresses of the draws for the senders and the receivers of messages.
-const SENDERS: u64 = 0;
-const RECEIVERS: u64 = 1;
+/// Indexes of the random draws for the senders and receivers.
+const SENDERS_DRAW: u64 = 0;
+const RECEIVERS_DRAW: u64 = 1;
 
-/// The addresses of the draws for the kind and the latency of a late message, and for the voters to cut off.
-const KIND: u64 = 2;
-const LATENCY: u64 = 3;
-const VOTERS: u64 = 4;
+/// Indexes of the random draws for a straggler's kind and latency, and for the voters to cut off.
+const KIND_DRAW: u64 = 2;
+const LATENCY_DRAW: u64 = 3;
+const VOTERS_DRAW: u64 = 4;
 
 impl<S: System> World<S> {
-    /// Does something to the traffic between nodes, or to that of these nodes. Returns `None` if that is not possible now.
-    pub(crate) fn direct(
+    /// Applies a traffic action, with `nodes` as its target. Returns `None` if it is not possible now.
+    pub(crate) fn apply_traffic_action(
         &mut self,
-        traffic: &Traffic,
+        traffic: &TrafficAction,
         nodes: u64,
-        lasts: Option<Nanos>,
-        luck: Key,
-    ) -> Option<Sequel> {
+        duration: Option<Nanos>,
+        key: Key,
+    ) -> Option<FollowUp> {
         match traffic {
-            Traffic::Halve => self.halve(lasts, luck),
-            Traffic::Intercept(messages, how) => {
-                let messages = self.named_ends(messages, luck)?;
-                self.intercept(messages, *how, lasts)
+            TrafficAction::Halve => self.split_in_half(duration, key),
+            TrafficAction::Intercept(messages, interference) => {
+                let messages = self.resolve_endpoints(messages, key)?;
+                self.intercept(messages, *interference, duration)
             }
-            Traffic::Deliver(messages) => {
-                let messages = self.named_ends(messages, luck)?;
-                let slots = self.meant(&messages);
-                let held = (!slots.is_empty()).then(|| self.environment.pull_out(&slots))?;
+            TrafficAction::Deliver(messages) => {
+                let messages = self.resolve_endpoints(messages, key)?;
+                let slots = self.matching_slots(&messages);
+                let held = (!slots.is_empty()).then(|| self.environment.take_in_flight(&slots))?;
                 if held > 0 {
-                    self.environment.note_cluster(What::Released, held as u64, 0);
+                    self.environment.record_cluster(RecordKind::Released, held as u64, 0);
                 }
-                slots.into_iter().for_each(|slot| self.later(0, Sequel::Arrive(slot)));
-                self.tell(Act::Traffic(Traffic::Deliver(messages)), None);
-                Some(Sequel::Nothing)
+                slots.into_iter().for_each(|slot| self.schedule_follow_up(0, FollowUp::Deliver(slot)));
+                self.log_action(Action::Traffic(TrafficAction::Deliver(messages)), None);
+                Some(FollowUp::Nothing)
             }
-            Traffic::DeliverCopy(messages) => {
-                let messages = self.named_ends(messages, luck)?;
-                let slots = self.meant(&messages);
+            TrafficAction::DeliverCopy(messages) => {
+                let messages = self.resolve_endpoints(messages, key)?;
+                let slots = self.matching_slots(&messages);
                 slots.iter().for_each(|slot| {
                     let copy = self.copy_message(*slot);
-                    self.later(0, Sequel::Arrive(copy));
+                    self.schedule_follow_up(0, FollowUp::Deliver(copy));
                 });
-                (!slots.is_empty()).then(|| self.tell(Act::Traffic(Traffic::DeliverCopy(messages)), None))?;
-                Some(Sequel::Nothing)
+                (!slots.is_empty())
+                    .then(|| self.log_action(Action::Traffic(TrafficAction::DeliverCopy(messages)), None))?;
+                Some(FollowUp::Nothing)
             }
-            Traffic::Heartbeat(_) => {
-                self.each(nodes, Self::beat);
-                self.tell(Act::Traffic(Traffic::Heartbeat(Target::Nodes(nodes))), None);
-                Some(Sequel::Nothing)
+            TrafficAction::Heartbeat(_) => {
+                self.for_each_node(nodes, Self::force_heartbeat);
+                self.log_action(Action::Traffic(TrafficAction::Heartbeat(Target::Nodes(nodes))), None);
+                Some(FollowUp::Nothing)
             }
-            Traffic::Straggle(straggle) => self.straggle(*straggle, lasts, luck),
-            Traffic::CutQuorum(_) => self.split_off(majority_without(self.members(), nodes, luck), lasts),
-            Traffic::Quiet => {
-                self.nemesis.suspend(self.environment.now.saturating_add(lasts.unwrap_or(Nanos::MAX)));
-                Some(Sequel::Nothing)
+            TrafficAction::Straggle(straggle) => self.start_straggle(*straggle, duration, key),
+            TrafficAction::CutQuorum(_) => {
+                self.split_off(majority_without(self.current_members(), nodes, key), duration)
+            }
+            TrafficAction::Quiet => {
+                self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
+                Some(FollowUp::Nothing)
             }
             _ => None,
         }
     }
 
-    /// Makes a second copy of a message that is held or on its way. Returns its slot.
+    /// Duplicates a held or in-flight message. Returns the duplicate's slot.
     pub(crate) fn copy_message(&mut self, slot: u32) -> u32 {
-        let copy = self.environment.copy(slot);
-        self.payloads.double(Sent { slot, copy: Some(copy) });
+        let copy = self.environment.copy_envelope(slot);
+        self.payloads.store_duplicate(SentSlots { slot, duplicate: Some(copy) });
         copy
     }
 
-    /// The messages that are meant among those that are held or on their way, by their slots, in the order in which
-    /// they were sent. `messages` names its nodes.
-    fn meant(&self, messages: &Messages) -> Vec<u32> {
-        let mut slots: Vec<u32> =
-            every(messages).into_iter().flat_map(|pick| self.environment.under_way(pick)).collect();
+    /// The slots of the held or in-flight messages that match `messages`, in send order. Its endpoints
+    /// must already be resolved.
+    fn matching_slots(&self, messages: &MessageSelector) -> Vec<u32> {
+        let mut slots: Vec<u32> = select_all(messages)
+            .into_iter()
+            .flat_map(|selector| self.environment.matching_in_flight(selector))
+            .collect();
         slots.sort_by_key(|slot| {
-            let Envelope { sent_in, number, from, to, copy, .. } = self.environment.messages[*slot];
-            (sent_in, from, to, number, copy)
+            let Envelope { sent_step, sequence, from, to, is_duplicate, .. } =
+                self.environment.messages[*slot];
+            (sent_step, from, to, sequence, is_duplicate)
         });
         let (first, count) = match messages.nth {
             Nth::Every => (1, usize::MAX),
@@ -98,70 +106,79 @@ impl<S: System> World<S> {
         slots.into_iter().skip((first as usize).saturating_sub(1)).take(count).collect()
     }
 
-    /// Splits the cluster into two halves.
-    fn halve(&mut self, lasts: Option<Nanos>, luck: Key) -> Option<Sequel> {
-        let half = draw_some(self.node_set(|_| true), self.plan.nodes / 2, luck);
-        self.split_off(half, lasts)
+    fn split_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
+        let half = draw_nodes(self.node_set(|_| true), self.plan.nodes / 2, key);
+        self.split_off(half, duration)
     }
 
     /// Partitions a group from all other nodes.
-    fn split_off(&mut self, group: u64, lasts: Option<Nanos>) -> Option<Sequel> {
-        let sequel = self.cut(Shape::Groups, &[group], grouped(&[group]))?;
-        self.tell(Act::Partition(vec![group]), lasts);
-        Some(sequel)
+    fn split_off(&mut self, group: u64, duration: Option<Nanos>) -> Option<FollowUp> {
+        let follow_up = self.cut(Shape::Groups, &[group], grouped(&[group]))?;
+        self.log_action(Action::Partition(vec![group]), duration);
+        Some(follow_up)
     }
 
-    /// Starts a `straggle`. It is recorded with all its drawn values, so that shrinking needs no draws.
-    fn straggle(&mut self, mut straggle: Straggle, lasts: Option<Nanos>, luck: Key) -> Option<Sequel> {
-        let messages = self.late_messages(&straggle, luck)?;
+    /// Starts a `start_straggle`. It is recorded with all its drawn values, so that shrinking needs no draws.
+    fn start_straggle(
+        &mut self,
+        mut start_straggle: Straggle,
+        duration: Option<Nanos>,
+        key: Key,
+    ) -> Option<FollowUp> {
+        let messages = self.straggle_selection(&start_straggle, key)?;
         let timing = self.plan.timing;
         let (min, max) = (timing.election_timeout_min / 4, timing.election_timeout_max.saturating_mul(2));
-        let takes = straggle.takes.unwrap_or_else(|| between(luck.draw(LATENCY), min, max));
+        let delay = start_straggle.takes.unwrap_or_else(|| between(key.draw(LATENCY_DRAW), min, max));
         let id = self.nemesis.next_id();
-        let straggler = Straggler::new(id, messages.pick()?, takes, straggle.isolate);
+        let straggler = Straggler::new(id, messages.to_filter()?, delay, start_straggle.isolate);
         self.environment.interceptor.stragglers.active.push(straggler);
-        (straggle.kind, straggle.takes) = (messages.kind, Some(takes));
-        (straggle.from, straggle.to) = (messages.from, messages.to);
-        self.tell(Act::Traffic(Traffic::Straggle(straggle)), lasts);
-        Some(Sequel::LetThrough(id))
+        (start_straggle.kind, start_straggle.takes) = (messages.kind, Some(delay));
+        (start_straggle.from, start_straggle.to) = (messages.from, messages.to);
+        self.log_action(Action::Traffic(TrafficAction::Straggle(start_straggle)), duration);
+        Some(FollowUp::EndInterception(id))
     }
 
     /// The messages that a `straggle` selects now. `None` if a role is vacant or there is no kind to draw yet.
-    fn late_messages(&self, straggle: &Straggle, luck: Key) -> Option<Messages> {
+    fn straggle_selection(&self, straggle: &Straggle, key: Key) -> Option<MessageSelector> {
         let kinds = &self.environment.interceptor.stragglers.kinds;
-        let drawn = || Some(kinds[between(luck.draw(KIND), 0, kinds.len().checked_sub(1)? as u64) as usize]);
-        let mut messages = Messages::default();
+        let drawn =
+            || Some(kinds[between(key.draw(KIND_DRAW), 0, kinds.len().checked_sub(1)? as u64) as usize]);
+        let mut messages = MessageSelector::default();
         messages.kind = Some(straggle.kind.or_else(drawn)?);
         (messages.from, messages.to) = (straggle.from, straggle.to);
-        self.named_ends(&messages, luck)
+        self.resolve_endpoints(&messages, key)
     }
 
-    fn intercept(&mut self, messages: Messages, how: Interference, lasts: Option<Nanos>) -> Option<Sequel> {
+    fn intercept(
+        &mut self,
+        messages: MessageSelector,
+        interference: Interference,
+        duration: Option<Nanos>,
+    ) -> Option<FollowUp> {
         let id = self.nemesis.next_id();
         if let Nth::From(nth) = messages.nth {
-            let pick = MessagePick { nth: Some(nth), ..every(&messages)? };
-            self.environment.interceptor.begin_and_go_on(id, pick, how);
-            self.tell(Act::Traffic(Traffic::Intercept(messages, how)), lasts);
+            let selector = MessageFilter { nth: Some(nth), ..select_all(&messages)? };
+            self.environment.interceptor.begin_from_nth(id, selector, interference);
+            self.log_action(Action::Traffic(TrafficAction::Intercept(messages, interference)), duration);
         } else {
-            let pick = messages.pick()?;
-            self.environment.interceptor.begin(id, pick, how);
-            self.tell(Act::Intercept(pick, how), lasts);
+            let selector = messages.to_filter()?;
+            self.environment.interceptor.begin(id, selector, interference);
+            self.log_action(Action::Intercept(selector, interference), duration);
         }
-        Some(Sequel::LetThrough(id))
+        Some(FollowUp::EndInterception(id))
     }
 
-    /// The same messages, with the nodes that have the roles of their senders and receivers now. `None` if no node has
-    /// one of these roles.
-    fn named_ends(&self, messages: &Messages, luck: Key) -> Option<Messages> {
-        let ends = |target, others: u64, address| {
+    /// Resolves the sender and receiver roles in `messages` to nodes. `None` if a role is vacant.
+    fn resolve_endpoints(&self, messages: &MessageSelector, key: Key) -> Option<MessageSelector> {
+        let resolve = |target, excluded: u64, draw_index| {
             if target == Target::All {
                 return Some(Target::All);
             }
-            let (nodes, count) = self.choice(target);
-            let nodes = draw_some(nodes & !others, count, luck.subkey(address));
+            let (nodes, count) = self.candidates_for(target);
+            let nodes = draw_nodes(nodes & !excluded, count, key.subkey(draw_index));
             (nodes != 0).then_some(Target::Nodes(nodes))
         };
-        let from = ends(messages.from, 0, SENDERS)?;
+        let from = resolve(messages.from, 0, SENDERS_DRAW)?;
         // A node sends no messages to itself.
         let sender = if let Target::Nodes(node) = from
             && node.count_ones() == 1
@@ -170,56 +187,56 @@ impl<S: System> World<S> {
         } else {
             0
         };
-        let mut named = *messages;
-        (named.from, named.to) = (from, ends(messages.to, sender, RECEIVERS)?);
-        Some(named)
+        let mut resolved = *messages;
+        (resolved.from, resolved.to) = (from, resolve(messages.to, sender, RECEIVERS_DRAW)?);
+        Some(resolved)
     }
 
-    /// Returns true if an act on messages that had to wait can be done now: nodes have the roles of its senders and
-    /// receivers, and there is a message to deliver if it delivers one.
-    pub(crate) fn can_be_directed(&self, act: &Act, luck: Key) -> bool {
-        if let Act::Traffic(Traffic::Straggle(straggle)) = act {
-            return self.late_messages(straggle, luck).is_some();
+    /// Returns true if a waiting traffic action can run now: its sender and receiver roles are filled,
+    /// and for a delivery, a matching message exists.
+    pub(crate) fn can_apply_traffic_action(&self, action: &Action, key: Key) -> bool {
+        if let Action::Traffic(TrafficAction::Straggle(straggle)) = action {
+            return self.straggle_selection(straggle, key).is_some();
         }
-        if let Act::Traffic(Traffic::CutQuorum(target)) = act {
+        if let Action::Traffic(TrafficAction::CutQuorum(target)) = action {
             return self
-                .pick(*target, luck)
-                .is_some_and(|nodes| majority_without(self.members(), nodes, luck) != 0);
+                .select_nodes(*target, key)
+                .is_some_and(|nodes| majority_without(self.current_members(), nodes, key) != 0);
         }
-        let Some(messages) = act.messages() else { return false };
-        let Some(messages) = self.named_ends(&messages, luck) else { return false };
-        !matches!(act, Act::Traffic(Traffic::Deliver(_) | Traffic::DeliverCopy(_)))
-            || !self.meant(&messages).is_empty()
+        let Some(messages) = action.messages() else { return false };
+        let Some(messages) = self.resolve_endpoints(&messages, key) else { return false };
+        !matches!(action, Action::Traffic(TrafficAction::Deliver(_) | TrafficAction::DeliverCopy(_)))
+            || !self.matching_slots(&messages).is_empty()
     }
 }
 
-/// All of these messages, whatever their number. `None` if they do not name their nodes.
-fn every(messages: &Messages) -> Option<MessagePick> {
-    let mut every = *messages;
-    every.nth = Nth::Every;
-    every.pick()
+/// A selector for all matching messages, ignoring `nth`. `None` if the endpoints are unresolved.
+fn select_all(messages: &MessageSelector) -> Option<MessageFilter> {
+    let mut all = *messages;
+    all.nth = Nth::Every;
+    all.to_filter()
 }
 
 /// Draws a majority of the voters, or as many as there are outside `spared`. In a joint configuration it is a
 /// majority of one side, with as few voters of the other side as possible.
-fn majority_without(members: Membership, spared: u64, luck: Key) -> u64 {
+fn majority_without(members: Membership, spared: u64, key: Key) -> u64 {
     let Membership { voters, outgoing, .. } = members;
-    let takes_old =
-        outgoing & !spared != 0 && (voters & !spared == 0 || luck.subkey(VOTERS).draw(0) & 1 == 1);
-    let (side, other) = if takes_old { (outgoing, voters) } else { (voters, outgoing) };
+    let use_outgoing =
+        outgoing & !spared != 0 && (voters & !spared == 0 || key.subkey(VOTERS_DRAW).draw(0) & 1 == 1);
+    let (side, other) = if use_outgoing { (outgoing, voters) } else { (voters, outgoing) };
     let majority = side.count_ones() as u8 / 2 + 1;
-    let exclusive = draw_some(side & !spared & !other, majority, luck);
-    exclusive | draw_some(side & !spared & other, majority - exclusive.count_ones() as u8, luck)
+    let exclusive = draw_nodes(side & !spared & !other, majority, key);
+    exclusive | draw_nodes(side & !spared & other, majority - exclusive.count_ones() as u8, key)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
-    use whitewater_scenario::chance::Purpose;
+    use whitewater_scenario::draws::Purpose;
 
     #[test]
-    fn a_node_loses_its_quorum_and_keeps_all_other_nodes() {
+    fn majority_without_draws_a_voter_majority_excluding_spared_nodes() {
         for (voters, outgoing, expected) in [
             (0b00001, 0, vec![0]),
             (0b00011, 0, vec![0b00010]),

@@ -1,7 +1,7 @@
 //! Tracks which configurations could be in force, from the entries in the logs.
 //!
-//! The liveness check cannot take a node's word for its configuration: a node that has lost it, or that
-//! ignores it, would excuse the stall that it causes.
+//! The liveness check cannot trust the configuration that a node reports: a node that has lost or
+//! ignores its configuration would otherwise excuse the stall that it causes.
 
 use crate::node::disk::Disk;
 use crate::node::process::Process;
@@ -13,20 +13,20 @@ use whitewater_check::types::{Entry, Index, NodeId, Term};
 
 /// The last two configurations of a log.
 #[derive(Clone, Copy, Debug)]
-struct Recent {
+struct RecentConfigs {
     previous: Membership,
     latest: Membership,
     /// The index of `latest`; 0 for the initial configuration.
     index: Index,
 }
 
-impl Recent {
+impl RecentConfigs {
     fn push(&mut self, index: Index, latest: Membership) {
         *self = Self { previous: self.latest, latest, index };
     }
 
-    fn read(&mut self, index: Index, entry: Entry) {
-        if let Some(members) = entry.command.and_then(Membership::of) {
+    fn observe_entry(&mut self, index: Index, entry: Entry) {
+        if let Some(members) = entry.command.and_then(Membership::from_command) {
             self.push(index, members);
         }
     }
@@ -34,8 +34,8 @@ impl Recent {
 
 /// The configurations in the committed log.
 #[derive(Debug)]
-pub(crate) struct Committed {
-    recent: Recent,
+pub(crate) struct CommittedConfigs {
+    recent: RecentConfigs,
     /// Each earlier configuration, with the index and term of the entry that ended it.
     superseded: Vec<(Membership, Index, Term)>,
     /// The last entry that any node has committed.
@@ -43,9 +43,9 @@ pub(crate) struct Committed {
     term: Term,
 }
 
-impl Committed {
+impl CommittedConfigs {
     pub(crate) fn new(initial: Membership) -> Self {
-        let recent = Recent { previous: initial, latest: initial, index: 0 };
+        let recent = RecentConfigs { previous: initial, latest: initial, index: 0 };
         Self { recent, superseded: Vec::new(), index: 0, term: 0 }
     }
 
@@ -69,46 +69,48 @@ impl Committed {
     pub(crate) fn advance(
         &mut self,
         replica: &impl Observe,
-        look: &Observation,
+        observation: &Observation,
         processes: &[Process],
     ) -> bool {
-        let commit_index = look.commit_index.min(look.last_index);
+        let commit_index = observation.commit_index.min(observation.last_index);
         if commit_index <= self.index {
             return false;
         }
-        let before = self.recent.index;
+        let previous_index = self.recent.index;
         if replica.snapshot().0 > self.index {
             let earlier = self.members();
             self.read_compacted(replica, processes);
-            self.superseded.extend((self.recent.index != before).then_some((earlier, self.index, self.term)));
+            self.superseded
+                .extend((self.recent.index != previous_index).then_some((earlier, self.index, self.term)));
         }
         for index in self.index + 1..=commit_index {
             let entry = replica.entry(index);
-            self.recent.read(index, entry);
+            self.recent.observe_entry(index, entry);
             (self.index, self.term) = (index, entry.term);
             if self.recent.index == index {
                 self.superseded.push((self.recent.previous, index, entry.term));
             }
         }
-        self.recent.index != before
+        self.recent.index != previous_index
     }
 
     /// Reads entries that were committed and compacted in one step, from a disk that still has them.
     fn read_compacted(&mut self, replica: &impl Observe, processes: &[Process]) {
-        let (covered, term) = replica.snapshot();
-        let has_them =
-            |disk: &&Disk| disk.snapshot().last_index <= self.index && term_at(disk, covered) == Some(term);
-        if let Some(disk) = processes.iter().map(|process| &process.disk).find(has_them) {
-            let compacted = entries_after(disk, self.index).take_while(|(index, _)| *index <= covered);
-            compacted.for_each(|(index, entry)| self.recent.read(index, entry));
-        } else if let Some(shown) = replica.membership()
-            && shown.voters != 0
-            && shown != self.members()
+        let (snapshot_index, term) = replica.snapshot();
+        let has_entries = |disk: &&Disk| {
+            disk.snapshot().last_index <= self.index && term_at(disk, snapshot_index) == Some(term)
+        };
+        if let Some(disk) = processes.iter().map(|process| &process.disk).find(has_entries) {
+            let compacted = entries_after(disk, self.index).take_while(|(index, _)| *index <= snapshot_index);
+            compacted.for_each(|(index, entry)| self.recent.observe_entry(index, entry));
+        } else if let Some(reported) = replica.membership()
+            && reported.voters != 0
+            && reported != self.members()
         {
             // A single voter may leave no copy of an entry, so its report is the only evidence.
-            self.recent.push(covered, shown);
+            self.recent.push(snapshot_index, reported);
         }
-        (self.index, self.term) = (covered, term);
+        (self.index, self.term) = (snapshot_index, term);
     }
 }
 
@@ -116,7 +118,7 @@ impl<S: System> World<S> {
     /// Returns true if wiping `node` would leave a quorum of an earlier configuration unaware of its end.
     /// An empty node passes through all of them as it catches up, so that quorum could elect a leader.
     pub(crate) fn wipe_revives_old_quorum(&self, node: NodeId) -> bool {
-        self.roster.committed.superseded.iter().any(|&(members, index, term)| {
+        self.membership.committed.superseded.iter().any(|&(members, index, term)| {
             let unaware = self.node_set(|other| {
                 let disk = &self.environment.processes[other.slot()].disk;
                 disk.snapshot().last_index < index && term_at(disk, index) != Some(term)
@@ -128,25 +130,29 @@ impl<S: System> World<S> {
     /// The configurations in which `node` needs a quorum to be elected and to commit; usually both are the
     /// same. `None` if Raft does not require the node to start elections.
     pub(crate) fn configurations_of(&self, node: NodeId) -> Option<[Membership; 2]> {
-        let committed = &self.roster.committed;
+        let committed = &self.membership.committed;
         let disk = &self.environment.processes[node.slot()].disk;
         let mut recent = committed.recent;
         // Entries of a log that conflicts with the committed one can never take effect.
-        if self.roster.founders.is_some() && term_at(disk, committed.index) == Some(committed.term) {
-            entries_after(disk, committed.index).for_each(|(index, entry)| recent.read(index, entry));
+        if self.membership.initial_members.is_some() && term_at(disk, committed.index) == Some(committed.term)
+        {
+            entries_after(disk, committed.index)
+                .for_each(|(index, entry)| recent.observe_entry(index, entry));
         }
-        let Recent { previous, latest, index } = recent;
-        let votes = |members: Membership| (members.voters | members.outgoing) & node.bit() != 0;
+        let RecentConfigs { previous, latest, index } = recent;
+        let is_voter = |members: Membership| (members.voters | members.outgoing) & node.bit() != 0;
         // A system may switch when it applies the entry, as etcd does, but no later.
-        if self.environment.looks[node.slot()].last_applied < index && self.membership_at(node) != latest {
-            return votes(previous).then_some([previous, latest]);
+        if self.environment.observations[node.slot()].last_applied < index
+            && self.membership_at(node) != latest
+        {
+            return is_voter(previous).then_some([previous, latest]);
         }
         // Thesis §4.2.2: a node may be needed as leader until its removal is committed.
-        (votes(latest) || votes(committed.members())).then_some([latest; 2])
+        (is_voter(latest) || is_voter(committed.members())).then_some([latest; 2])
     }
 
     /// The nodes whose durable logs allow them to vote for `candidate` (§5.4.1).
-    pub(crate) fn may_vote_for(&self, candidate: NodeId) -> u64 {
+    pub(crate) fn eligible_voters_for(&self, candidate: NodeId) -> u64 {
         let last_entry = |node: NodeId| {
             let disk = &self.environment.processes[node.slot()].disk;
             (term_at(disk, disk.last_index()), disk.last_index())

@@ -5,42 +5,42 @@
 
 use crate::replica::System;
 use crate::world::World;
-use crate::world::liveness::exchanges::Topic;
+use crate::world::liveness::exchanges::MessageClass;
 use crate::world::liveness::health::node_list;
-use crate::world::liveness::settle::End;
+use crate::world::liveness::recovery::RecoveryEnd;
 use crate::world::liveness::stage::Stage;
 use crate::world::liveness::stall::Stall;
 use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::observe::Observe;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Index, Nanos, NodeId};
-use whitewater_scenario::text::{nodes_of, span};
+use whitewater_scenario::text::{format_duration, nodes_in_mask};
 
 /// Causes describe the last of this many equal parts of the stage, when transient effects are over.
-const PARTS: Nanos = 4;
+const STAGE_PARTS: Nanos = 4;
 
 impl<S: System> World<S> {
-    /// The finding that the cluster has stalled, if it has: how long it had, what keeps it from settling, and which
-    /// quorum could have settled.
-    pub(crate) fn stalled(&self) -> Option<Finding> {
-        let settle = self.settle.filter(|settle| settle.end == Some(End::Stalled))?;
+    /// The liveness violation, if the cluster stalled. It states how long the check waited, what blocked
+    /// recovery, and which quorum was available.
+    pub(crate) fn stall_finding(&self) -> Option<Finding> {
+        let recovery = self.recovery.filter(|recovery| recovery.end == Some(RecoveryEnd::Stalled))?;
         if let Some(failure) = &self.probes.failure {
             return Some(failure.finding.clone());
         }
-        let at = settle.began;
-        let waited = span(self.environment.now - at.time);
+        let at = recovery.stage_start;
+        let waited = format_duration(self.environment.now - at.time);
         let text = format!(
             "{} within {waited}: {}, {}",
             Stall::Recovery.title(),
-            self.obstacle(),
-            self.why_not_excused()
+            self.describe_obstacle(),
+            self.describe_healthy_quorum()
         );
         Some(Finding { property: Property::Progress, at, facts: vec![Fact::new(at, text)] })
     }
 
-    fn why_not_excused(&self) -> String {
-        let healthy = self.healthy();
-        let halted = healthy & !self.live();
+    fn describe_healthy_quorum(&self) -> String {
+        let healthy = self.healthy_nodes();
+        let halted = healthy & !self.live_nodes();
         if halted != 0 {
             return format!("and {} halted without an injected fault", node_list(halted));
         }
@@ -57,24 +57,26 @@ impl<S: System> World<S> {
         }
     }
 
-    /// What the cluster has failed to do.
-    pub(crate) fn obstacle(&self) -> String {
+    /// Describes what the cluster failed to do.
+    pub(crate) fn describe_obstacle(&self) -> String {
         let stage = self.stage();
         let Some(leader) = self.leader() else {
             let load = if stage == Some(Stage::Loaded) { " while clients keep writing" } else { "" };
             return format!("there is no leader{load}");
         };
-        let lag = match self.lagging(leader) {
+        let lag = match self.lagging_nodes(leader) {
             0 => "the nodes are never all idle at the same time".to_owned(),
             behind => format!("{} did not catch up", node_list(behind)),
         };
         match (stage, self.is_committing()) {
             (Some(Stage::Loaded), _) => format!("leader {leader} commits nothing while clients keep writing"),
-            (Some(Stage::Idle), false) if self.environment.tally.last_commit > self.last_part() => {
-                let look = &self.environment.looks[leader.slot()];
+            (Some(Stage::Idle), false)
+                if self.environment.counters.last_commit_at > self.last_part_start() =>
+            {
+                let observation = &self.environment.observations[leader.slot()];
                 format!(
                     "idle leader {leader} is still committing ({} of {} entries)",
-                    look.commit_index, look.last_index
+                    observation.commit_index, observation.last_index
                 )
             }
             (Some(Stage::Idle), false) => format!("idle leader {leader} does not commit its last entries"),
@@ -85,47 +87,49 @@ impl<S: System> World<S> {
     }
 
     /// When the last part of the stage began.
-    fn last_part(&self) -> Nanos {
-        let (now, began) = (self.environment.now, self.settle.map_or(0, |settle| settle.began.time));
-        now - (now - began) / PARTS
+    fn last_part_start(&self) -> Nanos {
+        let (now, began) =
+            (self.environment.now, self.recovery.map_or(0, |recovery| recovery.stage_start.time));
+        now - (now - began) / STAGE_PARTS
     }
 
-    /// What is stuck. Each node that is stuck in another way has a cause of its own, so that one hides no other.
+    /// The causes of a stall. Nodes that are stuck in different ways get separate causes, so that one
+    /// bug cannot mask another.
     pub(crate) fn stall_causes(&self) -> Vec<String> {
         if let Some(failure) = &self.probes.failure {
             return vec![failure.cause.clone()];
         }
-        let since = self.last_part();
-        let one = |text: &str| vec![text.to_owned()];
-        if self.healthy() & !self.live() != 0 {
-            return one("node halts without a fault");
+        let since = self.last_part_start();
+        let single_cause = |text: &str| vec![text.to_owned()];
+        if self.healthy_nodes() & !self.live_nodes() != 0 {
+            return single_cause("node halts without a fault");
         }
-        if self.environment.tally.last_election > since {
-            return one("leaders keep changing");
+        if self.environment.counters.last_election_at > since {
+            return single_cause("leaders keep changing");
         }
         let Some(leader) = self.leader() else { return vec![self.election_cause(since)] };
-        let end = |node: NodeId| self.environment.looks[node.slot()].last_index;
-        let behind = self.must_follow(leader) & self.node_set(|node| end(node) < end(leader));
+        let last_index = |node: NodeId| self.environment.observations[node.slot()].last_index;
+        let behind =
+            self.required_followers(leader) & self.node_set(|node| last_index(node) < last_index(leader));
         let stuck = match self.is_committing() {
-            true => self.lagging(leader),
+            true => self.lagging_nodes(leader),
             // While commits continue, what the next one waits for is an accident of timing.
-            false if self.environment.tally.last_commit > since && behind != 0 => behind,
+            false if self.environment.counters.last_commit_at > since && behind != 0 => behind,
             false => match self.commit_obstacle(leader) {
                 Ok(followers) => followers,
-                Err(cause) => return one(cause),
+                Err(cause) => return single_cause(cause),
             },
         };
         if stuck == 0 {
-            return one("nodes are never idle at the same time");
+            return single_cause("nodes are never idle at the same time");
         }
         // Followers cannot be expected to match a leader that lags behind its own log.
         if stuck & leader.bit() != 0 {
-            return one(self
-                .commit_obstacle(leader)
-                .err()
-                .unwrap_or("leader does not commit its last entries"));
+            return single_cause(
+                self.commit_obstacle(leader).err().unwrap_or("leader does not commit its last entries"),
+            );
         }
-        nodes_of(stuck).map(|node| self.follower_cause(leader, node, since)).collect()
+        nodes_in_mask(stuck).map(|node| self.follower_cause(leader, node, since)).collect()
     }
 
     /// The symptoms under which project files of earlier releases list this stall, before the scenario's name.
@@ -136,55 +140,56 @@ impl<S: System> World<S> {
             return vec![Stall::of(&failure.finding).title()];
         }
         match self.leader() {
-            _ if self.healthy() & !self.live() != 0 => vec!["node halted"],
+            _ if self.healthy_nodes() & !self.live_nodes() != 0 => vec!["node halted"],
             None => vec!["no leader"],
             // Which of the two applies depends on a write that was not sent.
             Some(_) if matches!(self.stage(), Some(Stage::Loaded | Stage::Idle)) => vec![REQUESTS, CATCH_UP],
             Some(_) if !self.is_committing() => vec![REQUESTS],
-            Some(leader) if self.lagging(leader) != 0 => vec![CATCH_UP],
+            Some(leader) if self.lagging_nodes(leader) != 0 => vec![CATCH_UP],
             Some(_) => vec!["nodes are never idle"],
         }
     }
 
     /// The first uncommitted entry of the leader's own term.
     pub(super) fn next_to_commit(&self, leader: NodeId) -> Option<Index> {
-        let look = &self.environment.looks[leader.slot()];
-        (look.commit_index + 1..=look.last_index)
-            .find(|index| self.term_at(leader, *index) == Some(look.term))
+        let observation = &self.environment.observations[leader.slot()];
+        (observation.commit_index + 1..=observation.last_index)
+            .find(|index| self.term_at(leader, *index) == Some(observation.term))
     }
 
     /// The followers whose logs keep `leader` from committing, or else what is wrong with the leader itself.
     pub(super) fn commit_obstacle(&self, leader: NodeId) -> Result<u64, &'static str> {
-        let look = &self.environment.looks[leader.slot()];
-        if look.last_applied < look.commit_index {
+        let observation = &self.environment.observations[leader.slot()];
+        if observation.last_applied < observation.commit_index {
             return Err("leader does not apply committed entries");
         }
         let Some(next) = self.next_to_commit(leader) else {
             return Err("leader does not append writes, or does not answer them");
         };
-        let followers = self.must_follow(leader);
-        let holders = followers & self.node_set(|node| self.term_at(node, next) == Some(look.term));
+        let followers = self.required_followers(leader);
+        let holders = followers & self.node_set(|node| self.term_at(node, next) == Some(observation.term));
         if self.can_commit_with(leader, holders) || followers == holders {
             return Err("leader does not commit an entry that a quorum has");
         }
         Ok(followers & !holders)
     }
 
-    /// What a follower lacks, what the leader sends it, and how it replies.
+    /// Describes what a follower lacks, what the leader sends it, and how it replies.
     fn follower_cause(&self, leader: NodeId, node: NodeId, since: Nanos) -> String {
-        let (look, leading) = (&self.environment.looks[node.slot()], &self.environment.looks[leader.slot()]);
+        let (observation, leader_state) =
+            (&self.environment.observations[node.slot()], &self.environment.observations[leader.slot()]);
         let compacted = self.replicas[leader.slot()].as_ref().map_or(0, |replica| replica.snapshot().0);
-        let last_term = |owner| self.term_at(owner, look.last_index);
-        let state = if look.last_applied < look.commit_index {
+        let last_term = |node_id| self.term_at(node_id, observation.last_index);
+        let state = if observation.last_applied < observation.commit_index {
             return "follower does not apply committed entries".to_owned();
-        } else if look.term > leading.term {
+        } else if observation.term > leader_state.term {
             "is in a later term"
-        } else if look.last_index < compacted {
+        } else if observation.last_index < compacted {
             "is behind the leader's snapshot"
         } else if last_term(node) != last_term(leader) {
             "has conflicting entries"
-        } else if look.last_index < leading.last_index {
-            if look.last_index == compacted && compacted > 0 {
+        } else if observation.last_index < leader_state.last_index {
+            if observation.last_index == compacted && compacted > 0 {
                 "stops at the leader's snapshot"
             } else {
                 "lacks entries"
@@ -192,16 +197,19 @@ impl<S: System> World<S> {
         } else {
             "does not learn the commit index"
         };
-        let sends = |topic| self.exchanges.any_after(since, leader.bit(), node.bit(), &[topic]);
-        let sent = match (sends(Topic::Entries), sends(Topic::Snapshot)) {
+        let sends = |topic| self.deliveries.any_after(since, leader.bit(), node.bit(), &[topic]);
+        let sent = match (sends(MessageClass::Entries), sends(MessageClass::Snapshot)) {
             (true, true) => "entries and snapshots",
             (true, false) => "entries",
             (false, true) => "snapshots",
-            (false, false) if sends(Topic::Heartbeat) || sends(Topic::Other) => "no entries",
+            (false, false) if sends(MessageClass::Heartbeat) || sends(MessageClass::Other) => "no entries",
             (false, false) => return format!("follower {state}; leader sends nothing"),
         };
-        let replies = |topic| self.exchanges.any_after(since, node.bit(), leader.bit(), &[topic]);
-        let reply = match (replies(Topic::Rejection), replies(Topic::Acceptance) || replies(Topic::Other)) {
+        let replies = |topic| self.deliveries.any_after(since, node.bit(), leader.bit(), &[topic]);
+        let reply = match (
+            replies(MessageClass::Rejection),
+            replies(MessageClass::Acceptance) || replies(MessageClass::Other),
+        ) {
             (true, _) => "rejects",
             (false, true) => "accepts",
             (false, false) => "is silent",
@@ -209,33 +217,34 @@ impl<S: System> World<S> {
         format!("follower {state}; leader sends {sent}; follower {reply}")
     }
 
-    /// What becomes of the elections of the nodes that could win.
+    /// Describes how the vote requests of the nodes that could win an election are answered.
     fn election_cause(&self, since: Nanos) -> String {
-        let healthy = self.healthy();
-        let wins = |node| {
-            let voters = healthy & self.may_vote_for(node);
-            self.configurations_of(node)
-                .is_some_and(|both| both.iter().all(|it| self.roster.sizes.elects(*it, voters)))
+        let healthy = self.healthy_nodes();
+        let can_win = |node| {
+            let voters = healthy & self.eligible_voters_for(node);
+            self.configurations_of(node).is_some_and(|configs| {
+                configs.iter().all(|config| self.membership.sizes.elects(*config, voters))
+            })
         };
-        let candidates = healthy & self.node_set(wins);
-        let sends = |topic| self.exchanges.any_after(since, candidates, healthy, &[topic]);
-        let receives = |topic| self.exchanges.any_after(since, healthy, candidates, &[topic]);
-        let outcome = |what: &str, grant, refusal| match (receives(refusal), receives(grant)) {
-            (true, _) => format!("{what} are refused"),
-            (false, true) => format!("{what} are granted or ignored"),
-            (false, false) => format!("{what} are ignored"),
+        let candidates = healthy & self.node_set(can_win);
+        let sends = |topic| self.deliveries.any_after(since, candidates, healthy, &[topic]);
+        let receives = |topic| self.deliveries.any_after(since, healthy, candidates, &[topic]);
+        let outcome = |request_kind: &str, grant, refusal| match (receives(refusal), receives(grant)) {
+            (true, _) => format!("{request_kind} are refused"),
+            (false, true) => format!("{request_kind} are granted or ignored"),
+            (false, false) => format!("{request_kind} are ignored"),
         };
-        let what = if sends(Topic::VoteRequest) {
-            outcome("votes", Topic::VoteGrant, Topic::VoteRefusal)
-        } else if sends(Topic::PreVoteRequest) {
-            outcome("pre-votes", Topic::PreVoteGrant, Topic::PreVoteRefusal)
+        let summary = if sends(MessageClass::VoteRequest) {
+            outcome("votes", MessageClass::VoteGrant, MessageClass::VoteRefusal)
+        } else if sends(MessageClass::PreVoteRequest) {
+            outcome("pre-votes", MessageClass::PreVoteGrant, MessageClass::PreVoteRefusal)
         } else {
             "no node that could win requests votes".to_owned()
         };
-        let committed = self.roster.committed.members();
+        let committed = self.membership.committed.members();
         let differs =
-            nodes_of(healthy & committed.everybody()).any(|node| self.membership_at(node) != committed);
-        format!("no leader; {what}{}", if differs { "; configurations differ" } else { "" })
+            nodes_in_mask(healthy & committed.all_nodes()).any(|node| self.membership_at(node) != committed);
+        format!("no leader; {summary}{}", if differs { "; configurations differ" } else { "" })
     }
 
     /// The term of an entry in the log of a live node. `None` if it is missing or compacted.

@@ -1,12 +1,12 @@
-//! Which kinds of message each node has handled from each other node during the settle phase, and when.
+//! When each node last handled each class of message from each peer, during the recovery phase.
 
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
-use whitewater_scenario::text::nodes_of;
+use whitewater_scenario::text::nodes_in_mask;
 
-/// What a message does, as far as the liveness check needs to know.
+/// The purpose of a message, at the granularity that the liveness check needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Topic {
+pub(crate) enum MessageClass {
     Entries,
     Snapshot,
     Heartbeat,
@@ -21,13 +21,14 @@ pub(crate) enum Topic {
     Other,
 }
 
-impl Topic {
+impl MessageClass {
     const COUNT: usize = Self::Other as usize + 1;
 
     /// What an active leader sends. A system may have its own kinds of message for that.
-    pub(super) const OF_LEADER: [Self; 4] = [Self::Entries, Self::Snapshot, Self::Heartbeat, Self::Other];
+    pub(super) const SENT_BY_LEADER: [Self; 4] =
+        [Self::Entries, Self::Snapshot, Self::Heartbeat, Self::Other];
 
-    fn of(message: &MessageInfo) -> Self {
+    fn classify(message: &MessageInfo) -> Self {
         let reply = |grant, refusal| if message.granted == Some(false) { refusal } else { grant };
         match message.kind {
             Kind::AppendEntries if message.entries > 0 => Self::Entries,
@@ -47,22 +48,22 @@ impl Topic {
     }
 }
 
-/// The last time of each topic on each link. Empty before the settle phase.
+/// The last delivery time of each message class on each link. Empty before the recovery phase.
 #[derive(Debug, Default)]
-pub(crate) struct Exchanges {
+pub(crate) struct DeliveryTimes {
     nodes: usize,
-    /// One row for each sender. 0 means never: the settle phase begins later.
-    links: Vec<[Nanos; Topic::COUNT]>,
+    /// One row per link. 0 means never, since the recovery phase begins after time 0.
+    links: Vec<[Nanos; MessageClass::COUNT]>,
 }
 
-impl Exchanges {
+impl DeliveryTimes {
     pub(crate) fn recording(nodes: u8) -> Self {
         let nodes = usize::from(nodes);
-        Self { nodes, links: vec![[0; Topic::COUNT]; nodes * nodes] }
+        Self { nodes, links: vec![[0; MessageClass::COUNT]; nodes * nodes] }
     }
 
     #[inline(always)]
-    pub(crate) fn note(&mut self, from: NodeId, to: NodeId, message: &MessageInfo, now: Nanos) {
+    pub(crate) fn record_if_enabled(&mut self, from: NodeId, to: NodeId, message: &MessageInfo, now: Nanos) {
         if !self.links.is_empty() {
             self.record(from, to, message, now);
         }
@@ -70,21 +71,21 @@ impl Exchanges {
 
     #[inline(never)]
     fn record(&mut self, from: NodeId, to: NodeId, message: &MessageInfo, now: Nanos) {
-        self.links[from.slot() * self.nodes + to.slot()][Topic::of(message) as usize] = now;
+        self.links[from.slot() * self.nodes + to.slot()][MessageClass::classify(message) as usize] = now;
     }
 
     /// When `to` last handled any message from `from`.
-    pub(super) fn last(&self, from: NodeId, to: NodeId) -> Option<Nanos> {
+    pub(super) fn last_delivery(&self, from: NodeId, to: NodeId) -> Option<Nanos> {
         let times = self.links.get(from.slot() * self.nodes + to.slot())?;
         times.iter().copied().max().filter(|time| *time > 0)
     }
 
-    /// Returns true if a node of the set `to` has handled one of `topics` from the set `from` after `time`.
-    pub(super) fn any_after(&self, time: Nanos, from: u64, to: u64, topics: &[Topic]) -> bool {
-        let links =
-            nodes_of(from).flat_map(|from| nodes_of(to).map(move |to| from.slot() * self.nodes + to.slot()));
+    /// Returns true if a node of the set `to` has handled one of `classes` from the set `from` after `time`.
+    pub(super) fn any_after(&self, time: Nanos, from: u64, to: u64, classes: &[MessageClass]) -> bool {
+        let links = nodes_in_mask(from)
+            .flat_map(|from| nodes_in_mask(to).map(move |to| from.slot() * self.nodes + to.slot()));
         links
             .filter_map(|link| self.links.get(link))
-            .any(|times| topics.iter().any(|it| times[*it as usize] > time))
+            .any(|times| classes.iter().any(|class| times[*class as usize] > time))
     }
 }

@@ -1,17 +1,17 @@
-//! The simulator's facts about a settling cluster: which nodes are healthy, which are connected, and whether
-//! they contain a quorum.
+//! The simulator's view of a recovering cluster: which nodes are healthy, which are connected, and
+//! whether they contain a quorum.
 
-use crate::net::intercept::Blocking;
-use crate::node::disk::Condition;
+use crate::net::intercept::BlockingCriteria;
+use crate::node::disk::DiskCondition;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::liveness::quorum::connected_quorum;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::text::nodes_of;
+use whitewater_scenario::text::nodes_in_mask;
 
 /// Formats a set of nodes: `n1` for one, `{n1, n2}` for several.
 pub(super) fn node_list(nodes: u64) -> String {
-    let names = nodes_of(nodes).map(|node| node.to_string()).collect::<Vec<_>>().join(", ");
+    let names = nodes_in_mask(nodes).map(|node| node.to_string()).collect::<Vec<_>>().join(", ");
     if nodes.is_power_of_two() { names } else { format!("{{{names}}}") }
 }
 
@@ -20,30 +20,30 @@ impl<S: System> World<S> {
     /// of its own accord has none.
     pub(crate) fn fault_of(&self, node: NodeId) -> Option<&'static str> {
         let process = &self.environment.processes[node.slot()];
-        let is_kept_down = self.settle.is_some_and(|settle| settle.kept_down & node.bit() != 0);
+        let is_kept_down = self.recovery.is_some_and(|recovery| recovery.kept_down & node.bit() != 0);
         Some(match process.disk.condition {
             _ if !process.up && process.disk.damaged => "has a damaged disk",
             _ if !process.up && is_kept_down => "is down",
             _ if process.paused => "is paused",
             _ if process.disk.stalled => "has a stalled disk",
-            Condition::Full => "has a full disk",
-            Condition::Failing => "has a failing disk",
-            Condition::Works => return None,
+            DiskCondition::Full => "has a full disk",
+            DiskCondition::Failing => "has a failing disk",
+            DiskCondition::Healthy => return None,
         })
     }
 
     /// The nodes without an injected fault.
-    pub(crate) fn healthy(&self) -> u64 {
+    pub(crate) fn healthy_nodes(&self) -> u64 {
         self.node_set(|node| self.fault_of(node).is_none())
     }
 
     /// Describes the faults of nodes, and of the links between healthy nodes.
     pub(crate) fn remaining_faults(&self) -> Vec<String> {
-        let healthy = self.healthy();
-        let of_nodes = self.nodes().filter_map(|node| Some(format!("{node} {}", self.fault_of(node)?)));
-        let (mut faults, blocking): (Vec<_>, _) = (of_nodes.collect(), self.blocking());
-        for from in nodes_of(healthy) {
-            let blocked = healthy & self.node_set(|to| !self.reaches(from, to, blocking));
+        let healthy = self.healthy_nodes();
+        let node_faults = self.nodes().filter_map(|node| Some(format!("{node} {}", self.fault_of(node)?)));
+        let (mut faults, criteria): (Vec<_>, _) = (node_faults.collect(), self.blocking_criteria());
+        for from in nodes_in_mask(healthy) {
+            let blocked = healthy & self.node_set(|to| !self.reaches(from, to, criteria));
             let slow = self.node_set(|to| self.is_slow(from, to));
             for (nodes, cause) in [(blocked & !slow, ""), (blocked & slow, " by a long delay")] {
                 if nodes != 0 {
@@ -55,35 +55,37 @@ impl<S: System> World<S> {
     }
 
     /// Raft guarantees progress only if a round trip is shorter than the election timeout (§5.6).
-    fn blocking(&self) -> Blocking {
-        Blocking { round_trip: self.plan.timing.election_timeout_min, votes: true, predicted: false }
+    fn blocking_criteria(&self) -> BlockingCriteria {
+        BlockingCriteria {
+            max_round_trip: self.plan.timing.election_timeout_min,
+            include_votes: true,
+            predicted: false,
+        }
     }
 
     /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
     fn is_slow(&self, from: NodeId, to: NodeId) -> bool {
-        self.environment.interceptor.long_delay(from, to, self.blocking()).is_some()
+        self.environment.interceptor.long_delay(from, to, self.blocking_criteria()).is_some()
     }
 
-    fn reaches(&self, from: NodeId, to: NodeId, blocking: Blocking) -> bool {
+    fn reaches(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
         let environment = &self.environment;
         from == to
-            || !environment.network.is_cut(from, to) && !environment.interceptor.severs(from, to, blocking)
+            || !environment.network.is_cut(from, to) && !environment.interceptor.severs(from, to, criteria)
     }
 
     /// Returns true if at least some messages pass between two nodes in each direction, however late.
-    pub(crate) fn exchange_messages(&self, a: NodeId, b: NodeId) -> bool {
+    pub(crate) fn can_exchange_messages(&self, a: NodeId, b: NodeId) -> bool {
         let interceptor = &self.environment.interceptor;
-        self.environment.network.hear_each_other(a, b)
-            && !interceptor.blocks(a, b)
-            && !interceptor.blocks(b, a)
+        self.environment.network.are_connected(a, b) && !interceptor.blocks(a, b) && !interceptor.blocks(b, a)
     }
 
     /// `leader`, and the nodes whose links to it carry entries and their acknowledgements.
     pub(crate) fn linked_to(&self, leader: NodeId) -> u64 {
-        let blocking = Blocking { votes: false, ..self.blocking() };
-        let severed = |a, b| self.environment.interceptor.severs(a, b, blocking);
+        let criteria = BlockingCriteria { include_votes: false, ..self.blocking_criteria() };
+        let severed = |a, b| self.environment.interceptor.severs(a, b, criteria);
         let linked = self.node_set(|node| {
-            self.environment.network.hear_each_other(leader, node)
+            self.environment.network.are_connected(leader, node)
                 && !severed(leader, node)
                 && !severed(node, leader)
         });
@@ -92,29 +94,30 @@ impl<S: System> World<S> {
 
     /// Returns true if `leader` is linked to enough of `nodes` to commit.
     pub(crate) fn can_commit_with(&self, leader: NodeId, nodes: u64) -> bool {
-        let needed = self.configurations_of(leader).unwrap_or([self.roster.committed.members(); 2]);
-        needed.iter().all(|members| self.roster.sizes.commits(*members, nodes & self.linked_to(leader)))
+        let needed = self.configurations_of(leader).unwrap_or([self.membership.committed.members(); 2]);
+        needed.iter().all(|members| self.membership.sizes.commits(*members, nodes & self.linked_to(leader)))
     }
 
     /// The largest fully connected subset of `nodes` that can elect a leader and commit; empty if none can.
     pub(crate) fn quorum_among(&self, nodes: u64) -> u64 {
-        self.quorum_despite(self.blocking(), nodes)
+        self.quorum_under(self.blocking_criteria(), nodes)
     }
 
     /// Returns true if `nodes` would still contain a quorum once they send votes and entries to each other.
     pub(crate) fn would_have_quorum(&self, nodes: u64) -> bool {
-        self.quorum_despite(Blocking { predicted: true, ..self.blocking() }, nodes) != 0
+        self.quorum_under(BlockingCriteria { predicted: true, ..self.blocking_criteria() }, nodes) != 0
     }
 
-    fn quorum_despite(&self, blocking: Blocking, nodes: u64) -> u64 {
-        let connected = |a, b| self.reaches(a, b, blocking) && self.reaches(b, a, blocking);
-        let sizes = &self.roster.sizes;
-        if self.roster.founders.is_none() {
-            return connected_quorum(&[self.roster.committed.members()], sizes, nodes, connected);
+    fn quorum_under(&self, criteria: BlockingCriteria, nodes: u64) -> u64 {
+        let connected = |a, b| self.reaches(a, b, criteria) && self.reaches(b, a, criteria);
+        let sizes = &self.membership.sizes;
+        if self.membership.initial_members.is_none() {
+            return connected_quorum(&[self.membership.committed.members()], sizes, nodes, connected);
         }
-        let quorums = nodes_of(nodes).filter_map(|candidate| {
-            let voters =
-                nodes & self.may_vote_for(candidate) & self.node_set(|node| connected(candidate, node));
+        let quorums = nodes_in_mask(nodes).filter_map(|candidate| {
+            let voters = nodes
+                & self.eligible_voters_for(candidate)
+                & self.node_set(|node| connected(candidate, node));
             let quorum = connected_quorum(&self.configurations_of(candidate)?, sizes, voters, connected);
             (quorum != 0).then_some(quorum | candidate.bit())
         });

@@ -1,4 +1,4 @@
-//! The stages of the settle phase, which `settle` describes.
+//! The stages of the recovery phase, described in the `recovery` module.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Stage {

@@ -19,173 +19,187 @@ use whitewater_check::property::Property;
 use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{At, Nanos, NodeId, Term, majority};
 
-/// The leaders that have promised to step down when they hear no majority.
+/// Tracks the leaders that have declared a step-down timeout.
 #[derive(Debug, Default)]
-pub(crate) struct Contact {
-    /// Their nodes, as a set.
+pub(crate) struct StepDownMonitor {
+    /// Bitmask of the tracked leaders.
     nodes: u64,
-    leaders: Vec<Leader>,
+    leaders: Vec<TrackedLeader>,
 }
 
-/// A leader with a promise.
+/// A leader that has declared a step-down timeout.
 #[derive(Debug)]
-struct Leader {
+struct TrackedLeader {
     node: NodeId,
     term: Term,
     /// How long it may lead without hearing from a majority, in nanoseconds of its own clock.
-    promised: Nanos,
+    step_down_timeout: Nanos,
     /// The configuration that it uses.
     members: Membership,
     /// For each node, when the leader last heard from it.
-    heard: Vec<Heard>,
-    /// Since when the process waits for its disk.
-    blocked: Option<Nanos>,
+    contacts: Vec<LastContact>,
+    /// When the process blocked on its disk, if it is blocked.
+    blocked_since: Option<Nanos>,
     /// The last step that began with a timer.
-    woke: u32,
+    last_timer_step: u32,
 }
 
 /// When a leader last heard from a node.
 #[derive(Clone, Copy, Debug)]
-struct Heard {
-    /// The step. If the leader has not heard from the node: the step in which waiting began.
+struct LastContact {
+    /// The step of the last message, or the step in which tracking began if there was none.
     at: At,
-    /// The time since which the leader waits for the next message, later than `at` by all waits for the disk.
+    /// The start of the current timeout: the time of `at`, shifted by all time blocked on the disk.
     since: Nanos,
     /// Whether there was a message.
-    spoke: bool,
+    has_message: bool,
 }
 
-impl Contact {
-    /// Returns true if this node is a leader with a promise.
+impl StepDownMonitor {
+    /// Returns true if `node` is a leader with a step-down timeout.
     #[inline]
-    pub(crate) fn concerns(&self, node: NodeId) -> bool {
+    pub(crate) fn is_tracking(&self, node: NodeId) -> bool {
         self.nodes & node.bit() != 0
     }
 
-    /// A leader handles a message of this term. Systems that do not show terms show 0.
+    /// Records that a leader handles a message. `term` is 0 if the system does not report terms.
     #[cold]
-    pub(crate) fn hears(&mut self, at: At, from: NodeId, term: Term) {
-        if let Some(leader) = self.leader(at.node).filter(|leader| term == leader.term || term == 0) {
-            leader.heard[from.slot()] = Heard { at, since: at.time, spoke: true };
+    pub(crate) fn on_message(&mut self, at: At, from: NodeId, term: Term) {
+        if let Some(leader) = self.leader_mut(at.node).filter(|leader| term == leader.term || term == 0) {
+            leader.contacts[from.slot()] = LastContact { at, since: at.time, has_message: true };
         }
     }
 
-    /// A timer of the leader has run out.
+    /// Records that one of the leader's timers has fired.
     #[cold]
-    pub(crate) fn wakes(&mut self, at: At) {
-        if let Some(leader) = self.leader(at.node) {
-            leader.woke = at.step;
+    pub(crate) fn on_timer(&mut self, at: At) {
+        if let Some(leader) = self.leader_mut(at.node) {
+            leader.last_timer_step = at.step;
         }
     }
 
-    /// The process waits for its disk from now on.
+    /// Records that the leader blocks on its disk.
     #[cold]
-    pub(crate) fn blocks(&mut self, node: NodeId, now: Nanos) {
-        if let Some(leader) = self.leader(node) {
-            leader.blocked.get_or_insert(now);
+    pub(crate) fn on_block(&mut self, node: NodeId, now: Nanos) {
+        if let Some(leader) = self.leader_mut(node) {
+            leader.blocked_since.get_or_insert(now);
         }
     }
 
     /// The process continues after a pause or a crash.
     #[cold]
-    pub(crate) fn resumes(&mut self, at: At) {
-        if let Some(leader) = self.leader(at.node) {
-            leader.heard.fill(Heard { at, since: at.time, spoke: false });
-            leader.blocked = leader.blocked.map(|_| at.time);
+    pub(crate) fn on_resume(&mut self, at: At) {
+        if let Some(leader) = self.leader_mut(at.node) {
+            leader.contacts.fill(LastContact { at, since: at.time, has_message: false });
+            leader.blocked_since = leader.blocked_since.map(|_| at.time);
         }
     }
 
-    /// Judges this node no more, until it is elected again.
+    /// Stops tracking `node` until it is elected again.
     #[cold]
-    pub(crate) fn forget(&mut self, node: NodeId) {
+    pub(crate) fn untrack(&mut self, node: NodeId) {
         self.nodes &= !node.bit();
         self.leaders.retain(|leader| leader.node != node);
     }
 
-    fn begin(&mut self, at: At, term: Term, promised: Nanos, (nodes, members): (u8, Membership)) {
-        let heard = vec![Heard { at, since: at.time, spoke: false }; usize::from(nodes)];
+    fn track(&mut self, at: At, term: Term, step_down_timeout: Nanos, (nodes, members): (u8, Membership)) {
+        let contacts = vec![LastContact { at, since: at.time, has_message: false }; usize::from(nodes)];
         self.nodes |= at.node.bit();
-        self.leaders.push(Leader { node: at.node, term, promised, members, heard, blocked: None, woke: 0 });
+        self.leaders.push(TrackedLeader {
+            node: at.node,
+            term,
+            step_down_timeout,
+            members,
+            contacts,
+            blocked_since: None,
+            last_timer_step: 0,
+        });
     }
 
-    fn leader(&mut self, node: NodeId) -> Option<&mut Leader> {
+    fn leader_mut(&mut self, node: NodeId) -> Option<&mut TrackedLeader> {
         self.leaders.iter_mut().find(|leader| leader.node == node)
     }
 }
 
-impl Leader {
-    /// Ends a wait for the disk.
+impl TrackedLeader {
+    /// Ends a disk wait, and excludes its duration from the timeout.
     fn unblock(&mut self, now: Nanos) {
-        if let Some(blocked) = self.blocked.take() {
-            self.heard.iter_mut().for_each(|heard| heard.since += now - blocked);
+        if let Some(blocked_since) = self.blocked_since.take() {
+            self.contacts.iter_mut().for_each(|contact| contact.since += now - blocked_since);
         }
     }
 
     /// The other nodes, and when the leader last heard from them.
-    fn peers(&self) -> impl Iterator<Item = (NodeId, Heard)> {
-        let nodes = (0..=u8::MAX).map(NodeId).zip(self.heard.iter().copied());
+    fn peers(&self) -> impl Iterator<Item = (NodeId, LastContact)> {
+        let nodes = (0..=u8::MAX).map(NodeId).zip(self.contacts.iter().copied());
         nodes.filter(|(node, _)| *node != self.node)
     }
 
-    /// The facts that show that the leader has broken its promise, if it has.
-    fn breaks_promise(&self, at: At, clock: &Clock, sizes: &QuorumSizes) -> Option<Vec<Evidence>> {
-        let most = clock.takes(self.promised);
-        let in_time = self.peers().filter(|(_, heard)| at.time - heard.since <= most);
+    /// Evidence that the leader has outlived its step-down timeout, if it has.
+    fn overdue_evidence(&self, at: At, clock: &Clock, sizes: &QuorumSizes) -> Option<Vec<Evidence>> {
+        let max_silence = clock.to_virtual_duration(self.step_down_timeout);
+        let in_time = self.peers().filter(|(_, contact)| at.time - contact.since <= max_silence);
         let in_time = in_time.fold(self.node.bit(), |set, (peer, _)| set | peer.bit());
         // A leader that can still commit has no reason to step down.
         if self.members.has_quorum(in_time) || sizes.commits(self.members, in_time) {
             return None;
         }
-        let half = self.members.weaker_half(in_time);
+        let half = self.members.set_without_majority(in_time);
         let needed = majority(half.count_ones()) - u32::from(half & self.node.bit() != 0);
         let needed = needed as usize;
         let mut peers: Vec<_> = self.peers().filter(|(peer, _)| half & peer.bit() != 0).collect();
-        peers.sort_by_key(|(_, heard)| Reverse(heard.since));
+        peers.sort_by_key(|(_, contact)| Reverse(contact.since));
         // Until it heard from the last of these, the leader had a majority.
-        let ((peer, last), later) = peers[..needed].split_last()?;
-        let (term, promised) = (self.term, self.promised);
-        let before = match last.spoke {
+        let ((peer, last), more_recent) = peers[..needed].split_last()?;
+        let (term, step_down_timeout) = (self.term, self.step_down_timeout);
+        let last_contact = match last.has_message {
             true => Statement::LastHeard { peer: *peer, term },
             false => Statement::Leads { term },
         };
-        let since = later.iter().filter(|(_, heard)| heard.spoke).fold(0, |set, (peer, _)| set | peer.bit());
-        let waited = clock.shows(at.time) - clock.shows(last.since);
-        let now = Statement::LeadsUnheard { term, since, waited, promised };
-        Some(vec![Evidence::new(last.at, before), Evidence::new(at, now)])
+        let heard_since = more_recent
+            .iter()
+            .filter(|(_, contact)| contact.has_message)
+            .fold(0, |set, (peer, _)| set | peer.bit());
+        let waited = clock.read(at.time) - clock.read(last.since);
+        let violation =
+            Statement::LeadsUnheard { term, since: heard_since, waited, promised: step_down_timeout };
+        Some(vec![Evidence::new(last.at, last_contact), Evidence::new(at, violation)])
     }
 }
 
 impl<S: System> World<S> {
-    /// Must be called after a step of a leader with a promise, and after a step that changed the role or the term of a
-    /// node.
+    /// Checks the step-down timeout. Must be called after every step of a tracked leader, and after
+    /// every step that changes a node's role or term.
     #[inline(never)]
-    pub(crate) fn judge_contact(&mut self, at: At, look: &Observation) {
-        let leads = look.role == Role::Leader;
+    pub(crate) fn check_step_down(&mut self, at: At, observation: &Observation) {
+        let is_leader = observation.role == Role::Leader;
         let members = self.membership_at(at.node);
-        let leader = self.contact.leader(at.node).filter(|leader| leads && leader.term == look.term);
+        let leader =
+            self.step_down.leader_mut(at.node).filter(|leader| is_leader && leader.term == observation.term);
         let environment = &mut self.environment;
         let Some(leader) = leader else {
-            self.contact.forget(at.node);
-            let replica = self.replicas[at.node.slot()].as_ref().filter(|_| leads && environment.checked);
-            if let Some(promised) = replica.and_then(Observe::leads_unheard) {
-                self.contact.begin(at, look.term, promised, (self.plan.nodes, members));
+            self.step_down.untrack(at.node);
+            let replica =
+                self.replicas[at.node.slot()].as_ref().filter(|_| is_leader && environment.checks_enabled);
+            if let Some(step_down_timeout) = replica.and_then(Observe::leads_unheard) {
+                self.step_down.track(at, observation.term, step_down_timeout, (self.plan.nodes, members));
             }
             return;
         };
         leader.unblock(at.time);
         if leader.members != members {
             leader.members = members;
-            leader.heard.fill(Heard { at, since: at.time, spoke: false });
+            leader.contacts.fill(LastContact { at, since: at.time, has_message: false });
         }
-        if leader.woke != at.step {
+        if leader.last_timer_step != at.step {
             return;
         }
-        environment.checks.judged(Property::StepsDownInTime);
+        environment.checks.mark_checked(Property::StepsDownInTime);
         if let Some(evidence) =
-            leader.breaks_promise(at, &environment.processes[at.node.slot()].clock, &self.roster.sizes)
+            leader.overdue_evidence(at, &environment.processes[at.node.slot()].clock, &self.membership.sizes)
         {
             environment.checks.report_evidence(Property::StepsDownInTime, at, evidence);
-            self.contact.forget(at.node);
+            self.step_down.untrack(at.node);
         }
     }
 }

@@ -1,23 +1,23 @@
 //! Describes the messages in flight when a run exceeds a limit.
 
 use crate::environment::Environment;
-use crate::environment::flight::Envelope;
+use crate::environment::node_messages::Envelope;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use whitewater_check::observe::Kind;
 
 /// How many combinations of kind and link are named.
-const LISTED: usize = 3;
+const MAX_LISTED: usize = 3;
 
-/// Says which `limit` was exceeded, and which kinds and links account for most of the messages in flight.
-pub(crate) fn message_storm(environment: &Environment, limit: &str) -> String {
+/// Reports the exceeded `limit`, and the message kinds and links with the most messages in flight.
+pub(crate) fn describe_message_storm(environment: &Environment, limit: &str) -> String {
     let mut counts = BTreeMap::new();
-    for Envelope { brief, from, to, .. } in environment.messages.occupied() {
-        *counts.entry((brief.kind, *from, *to)).or_insert(0_usize) += 1;
+    for Envelope { info, from, to, .. } in environment.messages.occupied() {
+        *counts.entry((info.kind, *from, *to)).or_insert(0_usize) += 1;
     }
     let mut counts: Vec<_> = counts.into_iter().collect();
     counts.sort_by_key(|(_, count)| Reverse(*count));
-    let listed = counts.iter().take(LISTED).map(|((kind, from, to), count)| match *kind == Kind::Other {
+    let listed = counts.iter().take(MAX_LISTED).map(|((kind, from, to), count)| match *kind == Kind::Other {
         true => format!("{count} from {from} to {to}"),
         false => format!("{count} {} from {from} to {to}", kind.name()),
     });
@@ -26,6 +26,6 @@ pub(crate) fn message_storm(environment: &Environment, limit: &str) -> String {
 
 /// Returns true if more than half of the entries in memory are in messages.
 pub(crate) fn messages_fill_memory(environment: &Environment) -> bool {
-    let carried: u64 = environment.messages.occupied().map(|message| u64::from(message.brief.entries)).sum();
-    carried > environment.entries / 2
+    let carried: u64 = environment.messages.occupied().map(|message| u64::from(message.info.entries)).sum();
+    carried > environment.stored_entries / 2
 }

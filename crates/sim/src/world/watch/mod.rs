@@ -1,13 +1,13 @@
-//! Watches the expectations `sometimes` and `never` while the run goes on. They apply only to the time before the
-//! settle phase.
+//! Evaluates the `sometimes` and `never` expectations during the run. They apply only before the
+//! recovery phase.
 
 mod completions;
 
 use crate::environment::Environment;
 use crate::replica::{Replica, System};
-use crate::verdict::Measured;
+use crate::verdict::ExpectationResult;
 use crate::world::World;
-use crate::world::requests::Requests;
+use crate::world::requests::AdminRequestLog;
 use completions::Completions;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
@@ -16,12 +16,12 @@ use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 use whitewater_scenario::predicate::{Aspects, ClusterView, Condition, NodeView};
 
-/// What the expectations of a run have seen.
+/// The evaluation state of a run's condition-based expectations.
 #[derive(Debug)]
-pub(crate) struct Watch {
+pub(crate) struct ExpectationWatcher {
     /// The expectations on conditions: those of `Plan::expect`, then the others.
-    pub expected: Vec<Expected>,
-    /// What is read by the conditions that are still watched.
+    pub expectations: Vec<WatchedExpectation>,
+    /// The parts of the cluster state that the still-watched conditions read.
     reads: Aspects,
     /// The markers that had occurred at the last check, as a set.
     markers: u32,
@@ -30,20 +30,20 @@ pub(crate) struct Watch {
 
 /// An expectation on a condition.
 #[derive(Debug)]
-pub(crate) struct Expected {
+pub(crate) struct WatchedExpectation {
     /// Its position among all expectations.
-    pub number: usize,
+    pub index: usize,
     pub quantifier: Quantifier,
     pub condition: Condition,
     /// When the condition first held. Only `sometimes` and `never` are watched.
     pub first_seen: Option<Nanos>,
     /// The result of a `finally` or `before_recovery` at the end of `run_for`.
-    pub before_recovery: Option<Measured>,
+    pub before_recovery: Option<ExpectationResult>,
     /// What the condition reads, as long as it is watched.
     reads: Aspects,
 }
 
-impl Watch {
+impl ExpectationWatcher {
     /// Begins to watch the expectations of a plan, which still has its annotations.
     pub(crate) fn new(plan: &Plan) -> Self {
         let basic = plan.expect.iter().map(|expect| match expect {
@@ -56,70 +56,82 @@ impl Watch {
             | Expect::Measured { .. } => None,
         });
         let all = basic.chain(plan.expected_conditions().cloned().map(Some)).enumerate();
-        let expected = Vec::from_iter(all.filter_map(|(number, one)| {
-            let (quantifier, condition) = one?;
+        let expectations = Vec::from_iter(all.filter_map(|(index, expectation)| {
+            let (quantifier, condition) = expectation?;
             let is_watched = matches!(quantifier, Quantifier::Sometimes | Quantifier::Never);
-            let reads = if is_watched { condition.reads() } else { Aspects::NOTHING };
-            Some(Expected { number, quantifier, condition, first_seen: None, before_recovery: None, reads })
+            let reads = if is_watched { condition.dependencies() } else { Aspects::NOTHING };
+            Some(WatchedExpectation {
+                index,
+                quantifier,
+                condition,
+                first_seen: None,
+                before_recovery: None,
+                reads,
+            })
         }));
-        Self { reads: read_by(&expected), expected, markers: 0, completions: Completions::new(plan) }
+        Self {
+            reads: aspects_read_by(&expectations),
+            expectations,
+            markers: 0,
+            completions: Completions::new(plan),
+        }
     }
 }
 
-fn read_by(expected: &[Expected]) -> Aspects {
-    expected.iter().fold(Aspects::NOTHING, |all, one| all | one.reads)
+fn aspects_read_by(expectations: &[WatchedExpectation]) -> Aspects {
+    expectations.iter().fold(Aspects::NOTHING, |all, expectation| all | expectation.reads)
 }
 
 impl<S: System> World<S> {
-    /// Must be called after every step and every act. Shows the cluster to the spectator, and evaluates the predicates
-    /// that may have changed.
+    /// Notifies the observer and evaluates the predicates that may have changed. Must be called after
+    /// every step and every action.
     #[inline]
-    pub(crate) fn watch(&mut self) {
+    pub(crate) fn after_event(&mut self) {
         if self.watch.completions.any_pending() {
             self.poll_completions();
         }
-        if self.spectator.is_some() {
-            self.show();
+        if self.observer.is_some() {
+            self.notify_observer();
         }
         let markers = self.environment.checks.markers().seen();
         if self.watch.markers != markers {
             self.watch.markers = markers;
-            self.environment.news |= Aspects::MARKERS;
+            self.environment.changed_aspects |= Aspects::MARKERS;
         }
-        if self.environment.news != Aspects::NOTHING && self.settle.is_none() {
-            self.watch_news();
+        if self.environment.changed_aspects != Aspects::NOTHING && self.recovery.is_none() {
+            self.evaluate_changed_conditions();
         }
     }
 
     /// Must be called when a client has received a response, which is neither a step nor an action.
     #[inline]
-    pub(crate) fn watch_answer(&mut self, command: Command) {
-        if self.watch.completions.any_pending() && (self.note_response(command) | self.poll_completions()) {
-            self.watch();
+    pub(crate) fn after_response(&mut self, command: Command) {
+        if self.watch.completions.any_pending() && (self.record_response(command) | self.poll_completions()) {
+            self.after_event();
         }
     }
 
     /// Evaluates the predicates that may have changed.
     #[inline(never)]
-    fn watch_news(&mut self) {
-        let news = std::mem::take(&mut self.environment.news);
-        self.watch_timeline();
-        self.watch_chaos(news);
-        if self.watch.reads.meets(news) {
-            self.watch_expectations(news);
+    fn evaluate_changed_conditions(&mut self) {
+        let changed = std::mem::take(&mut self.environment.changed_aspects);
+        self.poll_timeline();
+        self.check_chaos_triggers(changed);
+        if self.watch.reads.intersects(changed) {
+            self.watch_expectations(changed);
         }
     }
 
     /// Evaluates the predicates of expectations that may have changed.
-    fn watch_expectations(&mut self, news: Aspects) {
-        let mut expected = std::mem::take(&mut self.watch.expected);
-        for one in &mut expected {
-            if one.reads.meets(news) && one.condition.holds(&self.view()) {
-                (one.first_seen, one.reads) = (Some(self.environment.now), Aspects::NOTHING);
+    fn watch_expectations(&mut self, changed: Aspects) {
+        let mut expectations = std::mem::take(&mut self.watch.expectations);
+        for expectation in &mut expectations {
+            if expectation.reads.intersects(changed) && expectation.condition.holds(&self.view()) {
+                (expectation.first_seen, expectation.reads) = (Some(self.environment.now), Aspects::NOTHING);
             }
         }
-        self.watch.reads = read_by(&expected);
-        self.watch.expected = expected;
+        self.watch.reads = aspects_read_by(&expectations);
+        self.watch.expectations = expectations;
     }
 
     /// The cluster as predicates see it.
@@ -127,7 +139,7 @@ impl<S: System> World<S> {
         View {
             environment: &self.environment,
             replicas: &self.replicas,
-            committed: self.roster.committed.members(),
+            committed: self.membership.committed.members(),
             completions: &self.watch.completions,
             requests: &self.requests,
         }
@@ -141,7 +153,7 @@ pub(crate) struct View<'a, R: Replica> {
     /// The last committed configuration.
     pub committed: Membership,
     completions: &'a Completions,
-    requests: &'a Requests,
+    requests: &'a AdminRequestLog,
 }
 
 impl<R: Replica> ClusterView for View<'_, R> {
@@ -150,14 +162,14 @@ impl<R: Replica> ClusterView for View<'_, R> {
     }
 
     fn node(&self, node: usize) -> NodeView {
-        let look = &self.environment.looks[node];
+        let observation = &self.environment.observations[node];
         NodeView {
             up: self.environment.processes[node].up,
-            role: look.role,
-            term: look.term,
-            commit_index: look.commit_index,
-            last_applied: look.last_applied,
-            last_index: look.last_index,
+            role: observation.role,
+            term: observation.term,
+            commit_index: observation.commit_index,
+            last_applied: observation.last_applied,
+            last_index: observation.last_index,
         }
     }
 
@@ -165,27 +177,32 @@ impl<R: Replica> ClusterView for View<'_, R> {
     /// same entries. Nodes that are neither in the leader's configuration nor in the committed one are
     /// ignored.
     fn logs_equal(&self) -> bool {
-        let Environment { looks, processes, .. } = self.environment;
-        let leaders = looks.iter().zip(self.replicas).filter(|(look, _)| look.role == Role::Leader);
-        let leader = leaders.max_by_key(|(look, _)| look.term).and_then(|(_, replica)| replica.as_ref());
-        let members = leader.and_then(Observe::membership).map_or(u64::MAX, Membership::everybody);
-        let members = members | self.committed.everybody();
-        let belong = (0..).zip(processes.iter().zip(self.replicas));
-        let belong = belong.filter(|(node, _)| members & NodeId(*node).bit() != 0).map(|(_, both)| both);
-        if belong.clone().any(|(process, _)| process.up && process.blocked) {
+        let Environment { observations: looks, processes, .. } = self.environment;
+        let leaders =
+            looks.iter().zip(self.replicas).filter(|(observation, _)| observation.role == Role::Leader);
+        let leader =
+            leaders.max_by_key(|(observation, _)| observation.term).and_then(|(_, replica)| replica.as_ref());
+        let members = leader.and_then(Observe::membership).map_or(u64::MAX, Membership::all_nodes);
+        let members = members | self.committed.all_nodes();
+        let member_nodes = (0..).zip(processes.iter().zip(self.replicas));
+        let member_nodes =
+            member_nodes.filter(|(node, _)| members & NodeId(*node).bit() != 0).map(|(_, state)| state);
+        if member_nodes.clone().any(|(process, _)| process.up && process.blocked) {
             return false;
         }
-        let mut live = belong.filter_map(|(_, replica)| replica.as_ref());
+        let mut live = member_nodes.filter_map(|(_, replica)| replica.as_ref());
         let Some(first) = live.next() else { return false };
         let last = first.look().last_index;
         live.all(|replica| {
-            let covered = first.snapshot().0.max(replica.snapshot().0);
+            let snapshot_index = first.snapshot().0.max(replica.snapshot().0);
             replica.look().last_index == last
-                && covered <= last
+                && snapshot_index <= last
                 && first
-                    .term(covered)
-                    .is_none_or(|term| replica.term(covered).is_none_or(|other| term == other))
-                && (covered..last).rev().all(|before| first.entry(before + 1) == replica.entry(before + 1))
+                    .term(snapshot_index)
+                    .is_none_or(|term| replica.term(snapshot_index).is_none_or(|other| term == other))
+                && (snapshot_index..last)
+                    .rev()
+                    .all(|prev_index| first.entry(prev_index + 1) == replica.entry(prev_index + 1))
         })
     }
 
@@ -202,7 +219,7 @@ impl<R: Replica> ClusterView for View<'_, R> {
     }
 
     fn completion_time(&self, id: &str) -> Option<Nanos> {
-        self.completions.time_of(id)
+        self.completions.completion_time_of(id)
     }
 
     fn marker(&self, marker: usize) -> u64 {

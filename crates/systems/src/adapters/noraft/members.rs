@@ -1,6 +1,6 @@
-//! Changes of the members in noraft: joint consensus. Learners come and go without it.
+//! Membership changes in noraft. Voters change through joint consensus; learners change directly.
 
-use crate::adapters::noraft::{Server, ours};
+use crate::adapters::noraft::{Server, to_sim_id};
 use noraft::{ClusterConfig, LogEntry, Message, NodeId};
 use std::collections::BTreeSet;
 use whitewater_check::membership::Membership;
@@ -8,82 +8,91 @@ use whitewater_check::types::{Command, Nanos};
 use whitewater_sim::effects::Effects;
 
 impl Server {
-    /// §6: a node that hears a leader ignores candidates, because they may have been removed. noraft leaves this to its user.
-    /// The helper that it offers ([`noraft::Node::could_be_disruptive_request_vote`]) does not look at the time, so a node
-    /// that does not know yet that it votes would stay with its first vote for ever.
-    pub(super) fn ignores(&mut self, message: &Message, now: Nanos) -> bool {
+    /// §6: a node with an active leader ignores RequestVote, because the candidate may have been
+    /// removed. noraft leaves this to the application. Its helper
+    /// ([`noraft::Node::could_be_disruptive_request_vote`]) ignores time, so a node that does not yet
+    /// know that it is a voter would keep its first vote forever.
+    pub(super) fn should_ignore(&mut self, message: &Message, now: Nanos) -> bool {
         match message {
             Message::AppendEntriesCall { term, .. } if *term >= self.node.current_term() => {
-                self.hears_until = now + self.patience;
+                self.leader_active_until = now + self.min_election_timeout;
                 false
             }
-            Message::RequestVoteCall { .. } => now < self.hears_until || self.node.role().is_leader(),
+            Message::RequestVoteCall { .. } => now < self.leader_active_until || self.node.role().is_leader(),
             Message::AppendEntriesCall { .. }
             | Message::AppendEntriesReply { .. }
             | Message::RequestVoteReply { .. } => false,
         }
     }
 
-    /// Proposes the wanted members. While a change is under way, the crate refuses another one.
-    pub(super) fn want(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        let now = self.node.config().clone();
-        if shown(&now) != wanted {
-            let voters = ids(wanted.voters);
-            let is_joint = voters != now.voters;
+    /// Proposes the target membership. noraft rejects it while another change is in progress.
+    pub(super) fn propose_membership(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        let current = self.node.config().clone();
+        if to_membership(&current) != target {
+            let voters = node_ids(target.voters);
+            let is_joint = voters != current.voters;
             let mut next = ClusterConfig::new();
-            next.non_voters = &ids(wanted.learners) - &now.voters;
+            next.non_voters = &node_ids(target.learners) - &current.voters;
             next.new_voters = if is_joint { voters } else { BTreeSet::new() };
-            next.voters = now.voters;
+            next.voters = current.voters;
             let position = self.node.propose_config(next);
             if position.is_invalid() {
                 return effects.change_refused();
             }
-            self.carry_out(&[], position.index.get(), effects);
+            self.process_actions(&[], position.index.get(), effects);
         }
-        self.wanted = Some(wanted);
-        self.tell_members(effects);
+        self.pending_membership = Some(target);
+        self.report_membership_change(effects);
     }
 
-    /// Reports the wanted members when they are committed. Must be called after each step while some are wanted.
-    pub(super) fn tell_members(&mut self, effects: &mut Effects<'_, Self>) {
-        let Some(wanted) = self.wanted else { return };
+    /// Reports the pending membership change once it is committed. Call after every step while a
+    /// change is pending.
+    pub(super) fn report_membership_change(&mut self, effects: &mut Effects<'_, Self>) {
+        let Some(target) = self.pending_membership else { return };
         let committed = self.node.log().get_position_and_config(self.node.commit_index());
-        let is_settled = committed.is_some_and(|(_, config)| config == self.node.config());
-        let is_done = shown(self.node.config()) == wanted && is_settled;
+        let is_committed = committed.is_some_and(|(_, config)| config == self.node.config());
+        let is_done = to_membership(self.node.config()) == target && is_committed;
         if is_done {
-            effects.members_changed(wanted);
+            effects.members_changed(target);
         }
         if is_done || !self.node.role().is_leader() {
-            self.wanted = None;
+            self.pending_membership = None;
         }
     }
 }
 
-/// A configuration of noraft, as the world knows it. In a joint one, noraft calls the old voters `voters`.
-pub(super) fn shown(config: &ClusterConfig) -> Membership {
-    let set = |nodes: &BTreeSet<NodeId>| nodes.iter().fold(0, |set, node| set | ours(*node).bit());
-    let learners = set(&config.non_voters);
+/// Converts a noraft configuration to the simulator's type. In a joint configuration, noraft's
+/// `voters` are the outgoing voters.
+pub(super) fn to_membership(config: &ClusterConfig) -> Membership {
+    let to_bitmask = |nodes: &BTreeSet<NodeId>| {
+        nodes.iter().fold(0, |to_bitmask, node| to_bitmask | to_sim_id(*node).bit())
+    };
+    let learners = to_bitmask(&config.non_voters);
     match config.is_joint_consensus() {
-        true => Membership { voters: set(&config.new_voters), outgoing: set(&config.voters), learners },
-        false => Membership { voters: set(&config.voters), outgoing: 0, learners },
+        true => Membership {
+            voters: to_bitmask(&config.new_voters),
+            outgoing: to_bitmask(&config.voters),
+            learners,
+        },
+        false => Membership { voters: to_bitmask(&config.voters), outgoing: 0, learners },
     }
 }
 
-/// Reverses [`shown`].
-pub(super) fn config_of(members: Membership) -> ClusterConfig {
+/// The inverse of [`to_membership`].
+pub(super) fn to_cluster_config(members: Membership) -> ClusterConfig {
     let mut config = ClusterConfig::new();
-    let (voters, outgoing) = (ids(members.voters), ids(members.outgoing));
-    config.non_voters = ids(members.learners);
+    let (voters, outgoing) = (node_ids(members.voters), node_ids(members.outgoing));
+    config.non_voters = node_ids(members.learners);
     (config.voters, config.new_voters) =
         if members.is_joint() { (outgoing, voters) } else { (voters, outgoing) };
     config
 }
 
-fn ids(set: u64) -> BTreeSet<NodeId> {
-    whitewater_scenario::text::nodes_of(set).map(|node| NodeId::new(node.0.into())).collect()
+fn node_ids(mask: u64) -> BTreeSet<NodeId> {
+    whitewater_scenario::text::nodes_in_mask(mask).map(|node| NodeId::new(node.0.into())).collect()
 }
 
-/// The command that stands for an entry of noraft in the world's log, if the entry is a configuration.
-pub(super) fn command_in(entry: &LogEntry) -> Option<Command> {
-    if let LogEntry::ClusterConfig(config) = entry { shown(config).to_command() } else { None }
+/// Encodes a configuration entry as a command for the simulator's log; `None` for other entries.
+pub(super) fn membership_command(entry: &LogEntry) -> Option<Command> {
+    if let LogEntry::ClusterConfig(config) = entry { to_membership(config).to_command() } else { None }
 }

@@ -1,13 +1,14 @@
 //! Adapter for the crate noraft.
 //!
-//! noraft stores only the positions of entries and leaves the commands to its user. So the adapter stores the commands
-//! and sends them together with the entries. It carries out noraft's actions in the order in which the crate lists
-//! them: first it writes and syncs one record with everything to save, then it sends the messages. One timer is the
-//! election timer and, on a leader, the heartbeat timer.
+//! noraft stores only entry positions and leaves the commands to the application, so the adapter
+//! stores the commands and sends them with the entries. It executes noraft's actions in order: it
+//! writes and fsyncs one record with all state to persist, then sends the messages. One timer serves
+//! as the election timer and, on a leader, as the heartbeat timer.
 //!
-//! noraft also leaves it to its user how a snapshot is sent. The adapter attaches it to an AppendEntries call without
-//! entries, whose previous position is the end of the snapshot. The call carries the leader's term. Its reply says how
-//! far the log reaches after the snapshot is installed. The members travel with the state of the snapshot.
+//! Snapshot transfer is also left to the application. The adapter attaches the snapshot to an empty
+//! AppendEntries call that carries the leader's term and whose previous position is the snapshot's
+//! last entry. The reply gives the follower's last position after installing the snapshot. The
+//! membership is attached to the snapshot's state.
 
 mod members;
 
@@ -15,37 +16,37 @@ use noraft::{Action, ClusterConfig, Log, LogEntries, LogEntry, LogIndex, LogPosi
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::plan::{MEMBERS, SystemConfig};
+use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
+use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::fingerprint;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Snapshot, Timer};
 
-/// The number of applied entries in the log at which a snapshot replaces them, unless the scenario sets another one.
+/// Default number of applied entries between snapshots.
 const SNAPSHOT_EVERY: u64 = 10_000;
 
-/// The system noraft. The option `snapshot_every` is the number of applied entries between snapshots, 0 for no
-/// snapshots.
+/// The noraft system. The `snapshot_every` option is the number of applied entries between
+/// snapshots; 0 disables them.
 #[derive(Clone, Copy, Debug)]
 pub struct Noraft {
     snapshot_every: u64,
-    /// How many members the cluster begins with, if it can change them; otherwise 0.
-    members: u8,
+    /// Initial cluster size if membership changes are enabled; otherwise 0.
+    initial_members: u8,
 }
 
 impl System for Noraft {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        if let Some(bug) = &choice.bug {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        if let Some(bug) = &config.bug {
             return Err(Unsupported(format!("noraft has no bug `{bug}` to plant")));
         }
-        let mut system = Self { snapshot_every: SNAPSHOT_EVERY, members: 0 };
-        for (name, value) in &choice.options {
+        let mut system = Self { snapshot_every: SNAPSHOT_EVERY, initial_members: 0 };
+        for (name, value) in &config.options {
             match (name.as_str(), *value) {
                 ("snapshot_every", 0) => system.snapshot_every = u64::MAX,
                 ("snapshot_every", entries) => system.snapshot_every = entries,
-                (MEMBERS, count) => system.members = u8::try_from(count).unwrap_or(u8::MAX),
+                (MEMBERS_OPTION, count) => system.initial_members = u8::try_from(count).unwrap_or(u8::MAX),
                 _ => {
                     return Err(Unsupported(format!(
                         "noraft has no option `{name}`; valid options: snapshot_every and members"
@@ -56,54 +57,58 @@ impl System for Noraft {
         Ok(system)
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let mut config = ClusterConfig::new();
-        let founders = if self.members > 0 { self.members } else { boot.voters };
-        if boot.node.0 < founders {
-            config.voters.extend((0..founders).map(|node| noraft::NodeId::new(node.into())));
+        let initial_voters = if self.initial_members > 0 { self.initial_members } else { start_state.voters };
+        if start_state.node.0 < initial_voters {
+            config.voters.extend((0..initial_voters).map(|node| noraft::NodeId::new(node.into())));
         }
-        // Without a snapshot, `state` may name a state that another node has captured.
-        let kept = Membership::of_bytes(effects.attached(boot.snapshot.state))
-            .filter(|_| boot.snapshot.last_index > 0);
-        let config = kept.map_or(config, members::config_of);
-        let entry = |entry: &Entry| match entry.command {
-            Some(command) => Membership::of(command)
-                .map_or(LogEntry::Command, |members| LogEntry::ClusterConfig(members::config_of(members))),
-            None => LogEntry::Term(noraft::Term::new(entry.term)),
+        // Without a snapshot, `state` may refer to a state captured by another node.
+        let snapshot_members = Membership::from_bytes(effects.attached(start_state.snapshot.state))
+            .filter(|_| start_state.snapshot.last_index > 0);
+        let config = snapshot_members.map_or(config, members::to_cluster_config);
+        let to_log_entry = |to_log_entry: &Entry| match to_log_entry.command {
+            Some(command) => Membership::from_command(command).map_or(LogEntry::Command, |members| {
+                LogEntry::ClusterConfig(members::to_cluster_config(members))
+            }),
+            None => LogEntry::Term(noraft::Term::new(to_log_entry.term)),
         };
-        let entries = LogEntries::from_iter(position(boot.snapshot), boot.log.iter().map(entry));
+        let entries = LogEntries::from_iter(
+            snapshot_position(start_state.snapshot),
+            start_state.log.iter().map(to_log_entry),
+        );
         let node = Node::restart(
-            noraft::NodeId::new(boot.node.0.into()),
-            noraft::Term::new(boot.hard_state.term),
-            boot.hard_state.vote.map(|node| noraft::NodeId::new(node.0.into())),
+            noraft::NodeId::new(start_state.node.0.into()),
+            noraft::Term::new(start_state.hard_state.term),
+            start_state.hard_state.vote.map(|node| noraft::NodeId::new(node.0.into())),
             Log::new(config, entries),
         );
         let mut server = Server {
             node,
-            heartbeat: boot.heartbeat,
+            heartbeat: start_state.heartbeat,
             snapshot_every: self.snapshot_every,
-            snapshot: boot.snapshot,
-            commands: boot.log.iter().map(|entry| entry.command).collect(),
-            applied: boot.snapshot.last_index,
+            snapshot: start_state.snapshot,
+            commands: start_state.log.iter().map(|entry| entry.command).collect(),
+            applied: start_state.snapshot.last_index,
             changed_from: None,
-            changes: self.members > 0,
-            patience: boot.election_timeout.0,
-            hears_until: 0,
-            wanted: None,
+            dynamic_membership: self.initial_members > 0,
+            min_election_timeout: start_state.election_timeout.0,
+            leader_active_until: 0,
+            pending_membership: None,
         };
-        if boot.snapshot.last_index > 0 {
-            effects.restore(boot.snapshot);
+        if start_state.snapshot.last_index > 0 {
+            effects.restore(start_state.snapshot);
         }
-        server.carry_out(&[], 0, effects);
+        server.process_actions(&[], 0, effects);
         server
     }
 
     fn abilities(&self) -> &'static [Ability] {
-        if self.members > 0 { &[Ability::Snapshots, Ability::Members] } else { &[Ability::Snapshots] }
+        if self.initial_members > 0 { &[Ability::Snapshots, Ability::Members] } else { &[Ability::Snapshots] }
     }
 }
 
-/// A noraft node, with the data that the crate leaves to its user.
+/// A noraft node, plus the state that noraft leaves to the application.
 #[derive(Debug)]
 pub struct Server {
     node: Node,
@@ -115,16 +120,17 @@ pub struct Server {
     commands: Vec<Option<Command>>,
     applied: Index,
     changed_from: Option<Index>,
-    /// Whether the members of the cluster can change.
-    changes: bool,
-    /// The shortest election timeout, and until when this node hears a leader, by its own clock.
-    patience: Nanos,
-    hears_until: Nanos,
-    /// The members that an administrator waits for.
-    wanted: Option<Membership>,
+    /// Whether membership changes are enabled.
+    dynamic_membership: bool,
+    /// The minimum election timeout, for which a leader counts as active after each AppendEntries.
+    min_election_timeout: Nanos,
+    /// Local time until which this node considers the leader active.
+    leader_active_until: Nanos,
+    /// The target of the membership change in progress.
+    pending_membership: Option<Membership>,
 }
 
-/// A message of noraft, with the commands of its entries and with a snapshot if one is attached.
+/// A noraft message, plus the commands of its entries and an optional snapshot.
 #[derive(Clone, Debug, Default)]
 pub struct Wire {
     message: Option<Message>,
@@ -139,43 +145,43 @@ impl Replica for Server {
         match event {
             Event::Timer(_) => {
                 self.node.handle_election_timeout();
-                self.carry_out(&[], 0, effects);
+                self.process_actions(&[], 0, effects);
             }
             Event::Message { message: Wire { message: Some(message), commands, snapshot }, .. } => {
-                if self.changes && self.ignores(message, effects.clock()) {
+                if self.dynamic_membership && self.should_ignore(message, effects.clock()) {
                     return;
                 }
                 self.node.handle_message(message).expect("noraft rejected a message from a peer");
                 if let Some(snapshot) = snapshot.filter(|_| message.term() == self.node.current_term()) {
-                    self.install(snapshot, effects);
+                    self.install_snapshot(snapshot, effects);
                 }
-                self.carry_out(commands, first_index(message), effects);
+                self.process_actions(commands, first_index(message), effects);
             }
             Event::Request { command, .. } => {
                 let position = self.node.propose_command();
                 if position.is_invalid() {
                     let hint = self.node.voted_for().filter(|&node| node != self.node.id());
-                    effects.refuse(command, NotLeader { hint: hint.map(ours) });
+                    effects.refuse(command, NotLeader { hint: hint.map(to_sim_id) });
                 } else {
-                    self.carry_out(&[Some(command)], position.index.get(), effects);
+                    self.process_actions(&[Some(command)], position.index.get(), effects);
                 }
             }
             Event::Message { message: Wire { message: None, .. }, .. } | Event::Durable(_) => {}
             Event::DiskFailed => effects.halt(),
         }
-        self.tell_members(effects);
+        self.report_membership_change(effects);
     }
 
-    fn change_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        self.want(wanted, effects);
+    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        self.propose_membership(target, effects);
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
         self.compact(1, effects);
     }
 
-    /// noraft shows the state of its role only through `Debug`. Its metrics affect nothing, and count every
-    /// duplicate.
+    /// noraft exposes role-specific state only through `Debug`. Its metrics are excluded because they
+    /// do not affect behavior and count every duplicate message.
     fn fingerprint(&self) -> Option<u64> {
         Some(fingerprint(&format!("{self:?}").replacen(&format!("{:?}", self.node.metrics()), "", 1)))
     }
@@ -187,26 +193,26 @@ impl Replica for Server {
 
     fn describe(wire: &Wire) -> MessageInfo {
         let Some(message) = &wire.message else { return MessageInfo::default() };
-        let brief = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
+        let base = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
         if let Some(snapshot) = wire.snapshot {
-            return MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: snapshot.last_index, ..brief };
+            return MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: snapshot.last_index, ..base };
         }
         match message {
-            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..brief },
+            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..base },
             Message::RequestVoteReply { vote_granted, .. } => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..brief }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..base }
             }
             Message::AppendEntriesCall { commit_index, entries, .. } => MessageInfo {
                 kind: Kind::AppendEntries,
                 commit_index: Some(commit_index.get()),
                 prev_log_index: entries.prev_position().index.get(),
                 entries: entries.len() as u32,
-                ..brief
+                ..base
             },
             Message::AppendEntriesReply { last_position, .. } => MessageInfo {
                 kind: Kind::AppendEntriesReply,
                 acknowledged: Some(last_position.index.get()),
-                ..brief
+                ..base
             },
         }
     }
@@ -231,7 +237,7 @@ impl Observe for Server {
 
     fn entry(&self, index: Index) -> Entry {
         let term = self.node.log().entries().get_term(LogIndex::new(index));
-        Entry { term: term.map_or(0, noraft::Term::get), command: self.commands[self.place(index)] }
+        Entry { term: term.map_or(0, noraft::Term::get), command: self.commands[self.command_offset(index)] }
     }
 
     fn snapshot(&self) -> (Index, Term) {
@@ -243,7 +249,7 @@ impl Observe for Server {
     }
 
     fn membership(&self) -> Option<Membership> {
-        self.changes.then(|| members::shown(self.node.config()))
+        self.dynamic_membership.then(|| members::to_membership(self.node.config()))
     }
 }
 
@@ -253,98 +259,108 @@ impl Server {
     }
 
     /// The position in `commands` of the entry at `index`, which must be after the snapshot.
-    fn place(&self, index: Index) -> usize {
+    fn command_offset(&self, index: Index) -> usize {
         (index - self.snapshot.last_index) as usize - 1
     }
 
     fn hard_state(&self) -> HardState {
-        HardState { term: self.node.current_term().get(), vote: self.node.voted_for().map(ours) }
+        HardState { term: self.node.current_term().get(), vote: self.node.voted_for().map(to_sim_id) }
     }
 
-    /// Carries out the actions that noraft lists after a call. `fresh` holds the commands of the new entries from index
-    /// `first` on.
-    fn carry_out(&mut self, fresh: &[Option<Command>], first: Index, effects: &mut Effects<'_, Self>) {
+    /// Executes noraft's pending actions. `new_commands` contains the commands of the new entries, starting at
+    /// index `first_new_index`.
+    fn process_actions(
+        &mut self,
+        new_commands: &[Option<Command>],
+        first_new_index: Index,
+        effects: &mut Effects<'_, Self>,
+    ) {
         let mut hard_state = None;
         let mut suffix = None;
-        self.forget_after(self.last_index());
+        self.truncate_commands(self.last_index());
         while let Some(action) = self.node.actions_mut().next() {
             match action {
                 Action::SetElectionTimeout => self.set_timer(effects),
                 Action::SaveCurrentTerm | Action::SaveVotedFor => hard_state = Some(self.hard_state()),
-                Action::AppendLogEntries(entries) => suffix = Some(self.append(&entries, fresh, first)),
+                Action::AppendLogEntries(entries) => {
+                    suffix = Some(self.append(&entries, new_commands, first_new_index))
+                }
                 Action::BroadcastMessage(message) => {
-                    self.save(&mut hard_state, &mut suffix, effects);
-                    let wire = self.wire(message);
-                    let me = self.node.id();
+                    self.persist(&mut hard_state, &mut suffix, effects);
+                    let wire = self.to_wire(message);
+                    let self_id = self.node.id();
                     self.node
                         .peers()
-                        .filter(|&peer| peer != me)
-                        .for_each(|peer| effects.send(ours(peer), &wire));
+                        .filter(|&peer| peer != self_id)
+                        .for_each(|peer| effects.send(to_sim_id(peer), &wire));
                 }
                 Action::SendMessage(to, message) => {
-                    self.save(&mut hard_state, &mut suffix, effects);
-                    effects.send(ours(to), &self.wire(message));
+                    self.persist(&mut hard_state, &mut suffix, effects);
+                    effects.send(to_sim_id(to), &self.to_wire(message));
                 }
-                Action::InstallSnapshot(to) => effects.send(ours(to), &self.snapshot_to_send()),
+                Action::InstallSnapshot(to) => effects.send(to_sim_id(to), &self.snapshot_message()),
             }
         }
-        self.save(&mut hard_state, &mut suffix, effects);
+        self.persist(&mut hard_state, &mut suffix, effects);
         self.apply(effects);
         self.compact(self.snapshot_every, effects);
     }
 
-    /// The last snapshot, attached to a call without entries. The call's commit index is the last index of the
-    /// snapshot.
-    fn snapshot_to_send(&self) -> Wire {
+    /// Builds an empty AppendEntries call that carries the latest snapshot. Its commit index is the
+    /// snapshot's last index.
+    fn snapshot_message(&self) -> Wire {
         let call = Message::AppendEntriesCall {
             from: self.node.id(),
             term: self.node.current_term(),
             commit_index: LogIndex::new(self.snapshot.last_index),
-            entries: LogEntries::new(position(self.snapshot)),
+            entries: LogEntries::new(snapshot_position(self.snapshot)),
         };
         Wire { message: Some(call), commands: Vec::new(), snapshot: Some(self.snapshot) }
     }
 
-    /// Installs a snapshot from the leader, unless everything that it covers is already committed here. If the log has
-    /// the last entry of the snapshot, the entries after it stay.
-    fn install(&mut self, snapshot: Snapshot, effects: &mut Effects<'_, Self>) {
-        let stays = self.node.log().entries().contains(position(snapshot));
-        let kept = Membership::of_bytes(effects.attached(snapshot.state));
-        let config = kept.map_or_else(|| self.node.config().clone(), members::config_of);
+    /// Installs the leader's snapshot, unless all entries it covers are already committed locally. If
+    /// the log contains the snapshot's last entry, the entries after it are kept.
+    fn install_snapshot(&mut self, snapshot: Snapshot, effects: &mut Effects<'_, Self>) {
+        let keeps_suffix = self.node.log().entries().contains(snapshot_position(snapshot));
+        let snapshot_members = Membership::from_bytes(effects.attached(snapshot.state));
+        let config = snapshot_members.map_or_else(|| self.node.config().clone(), members::to_cluster_config);
         if self.node.commit_index().get() >= snapshot.last_index
-            || !self.node.handle_snapshot_installed(position(snapshot), config)
+            || !self.node.handle_snapshot_installed(snapshot_position(snapshot), config)
         {
             return;
         }
-        self.commands.drain(..if stays { self.place(snapshot.last_index) + 1 } else { self.commands.len() });
+        self.commands.drain(
+            ..if keeps_suffix { self.command_offset(snapshot.last_index) + 1 } else { self.commands.len() },
+        );
         self.snapshot = snapshot;
         self.applied = snapshot.last_index;
-        self.changed(snapshot.last_index + 1);
-        let end: Option<(Index, &[Entry])> = (!stays).then_some((snapshot.last_index + 1, &[]));
-        effects.write_snapshot(Some(self.hard_state()), snapshot, end);
+        self.mark_changed(snapshot.last_index + 1);
+        let truncation: Option<(Index, &[Entry])> = (!keeps_suffix).then_some((snapshot.last_index + 1, &[]));
+        effects.write_snapshot(Some(self.hard_state()), snapshot, truncation);
         effects.sync();
         effects.restore(snapshot);
     }
 
-    /// Takes a snapshot if there are at least so many applied entries, and removes these entries.
-    fn compact(&mut self, least: u64, effects: &mut Effects<'_, Self>) {
-        let gone = self.applied - self.snapshot.last_index;
-        if gone < least {
+    /// Takes a snapshot and compacts the log if it contains at least `min_entries` applied entries.
+    fn compact(&mut self, min_entries: u64, effects: &mut Effects<'_, Self>) {
+        let compacted = self.applied - self.snapshot.last_index;
+        if compacted < min_entries {
             return;
         }
         let Entry { term, .. } = self.entry(self.applied);
         let snapshot = Snapshot { last_index: self.applied, last_term: term, state: effects.capture() };
-        let known = self.node.log().get_position_and_config(LogIndex::new(self.applied));
-        let config = known.map_or_else(ClusterConfig::new, |(_, config)| config.clone());
-        if let Some(members) = members::shown(&config).to_bytes().filter(|_| self.changes) {
+        let applied_config = self.node.log().get_position_and_config(LogIndex::new(self.applied));
+        let config = applied_config.map_or_else(ClusterConfig::new, |(_, config)| config.clone());
+        if let Some(members) = members::to_membership(&config).to_bytes().filter(|_| self.dynamic_membership)
+        {
             effects.attach(snapshot.state, &members);
         }
         assert!(
-            self.node.handle_snapshot_installed(position(snapshot), config),
+            self.node.handle_snapshot_installed(snapshot_position(snapshot), config),
             "an applied entry is missing from the log"
         );
         effects.write_snapshot(None, snapshot, None);
-        self.commands.drain(..gone as usize);
+        self.commands.drain(..compacted as usize);
         self.snapshot = snapshot;
     }
 
@@ -358,17 +374,17 @@ impl Server {
         }
     }
 
-    /// noraft truncates its log in memory before it lists the action that saves this. Removes the commands of the
-    /// truncated entries.
-    fn forget_after(&mut self, last: Index) {
+    /// Removes the commands of entries after `last`. noraft truncates its in-memory log before it emits
+    /// the action that persists the truncation.
+    fn truncate_commands(&mut self, last: Index) {
         let length = (last - self.snapshot.last_index) as usize;
         if length < self.commands.len() {
             self.commands.truncate(length);
-            self.changed(last + 1);
+            self.mark_changed(last + 1);
         }
     }
 
-    fn changed(&mut self, from: Index) {
+    fn mark_changed(&mut self, from: Index) {
         self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
     }
 
@@ -376,33 +392,36 @@ impl Server {
     fn append(
         &mut self,
         entries: &LogEntries,
-        fresh: &[Option<Command>],
-        first: Index,
+        new_commands: &[Option<Command>],
+        first_new_index: Index,
     ) -> (Index, Vec<Entry>) {
         let from = entries.prev_position().index.get() + 1;
-        let command = |index: Index| match index.checked_sub(first).and_then(|at| fresh.get(at as usize)) {
+        let command_at = |index: Index| match index
+            .checked_sub(first_new_index)
+            .and_then(|offset| new_commands.get(offset as usize))
+        {
             Some(command) => *command,
-            None => self.commands.get(self.place(index)).copied().flatten(),
+            None => self.commands.get(self.command_offset(index)).copied().flatten(),
         };
         let written: Vec<Entry> = entries
             .iter_with_positions()
             .map(|(position, entry)| Entry {
                 term: position.term.get(),
                 command: match entry {
-                    LogEntry::Command => command(position.index.get()),
+                    LogEntry::Command => command_at(position.index.get()),
                     LogEntry::Term(_) | LogEntry::ClusterConfig(_) => {
-                        members::command_in(&entry).filter(|_| self.changes)
+                        members::membership_command(&entry).filter(|_| self.dynamic_membership)
                     }
                 },
             })
             .collect();
-        self.commands.truncate(self.place(from));
+        self.commands.truncate(self.command_offset(from));
         self.commands.extend(written.iter().map(|entry| entry.command));
-        self.changed(from);
+        self.mark_changed(from);
         (from, written)
     }
 
-    fn save(
+    fn persist(
         &self,
         hard_state: &mut Option<HardState>,
         suffix: &mut Option<(Index, Vec<Entry>)>,
@@ -415,11 +434,13 @@ impl Server {
         }
     }
 
-    fn wire(&self, message: Message) -> Wire {
+    fn to_wire(&self, message: Message) -> Wire {
         let commands = match &message {
             Message::AppendEntriesCall { entries, .. } => {
                 let positions = entries.iter_with_positions();
-                positions.map(|(position, _)| self.commands[self.place(position.index.get())]).collect()
+                positions
+                    .map(|(position, _)| self.commands[self.command_offset(position.index.get())])
+                    .collect()
             }
             Message::RequestVoteCall { .. }
             | Message::RequestVoteReply { .. }
@@ -432,10 +453,10 @@ impl Server {
         while self.applied < self.node.commit_index().get() {
             self.applied += 1;
             let Entry { term, command } = self.entry(self.applied);
-            let command = command.filter(|command| Membership::of(*command).is_none());
+            let command = command.filter(|command| Membership::from_command(*command).is_none());
             effects.apply(self.applied, command);
-            let mine = self.node.role().is_leader() && term == self.node.current_term().get();
-            if let Some(command) = command.filter(|_| mine) {
+            let should_reply = self.node.role().is_leader() && term == self.node.current_term().get();
+            if let Some(command) = command.filter(|_| should_reply) {
                 effects.reply(command, self.applied);
             }
         }
@@ -453,10 +474,10 @@ fn first_index(message: &Message) -> Index {
 }
 
 /// The position of the last entry that a snapshot covers.
-fn position(snapshot: Snapshot) -> LogPosition {
+fn snapshot_position(snapshot: Snapshot) -> LogPosition {
     LogPosition { term: noraft::Term::new(snapshot.last_term), index: LogIndex::new(snapshot.last_index) }
 }
 
-fn ours(node: noraft::NodeId) -> NodeId {
+fn to_sim_id(node: noraft::NodeId) -> NodeId {
     NodeId(node.get() as u8)
 }

@@ -1,8 +1,8 @@
-//! The storage, the state machine and the network that openraft asks its user for.
+//! The storage, state machine and network implementations that openraft requires.
 //!
-//! None of them does anything itself. They note in [`Shared`] what openraft asks for, and the adapter does it in this
-//! order when openraft has nothing more to do. So what openraft has saved is durable before the messages that it sends
-//! afterwards.
+//! They perform no I/O. They queue openraft's requests in [`IoState`], and the adapter executes them
+//! in order once openraft is idle. Every write is therefore durable before any later message is
+//! sent.
 
 use super::runtime::Runtime;
 use openraft::async_runtime::AsyncRuntime;
@@ -22,7 +22,7 @@ use std::rc::Rc;
 use whitewater_check::types::{Command, Index, NodeId};
 
 openraft::declare_raft_types!(
-    /// The types that openraft works with: commands are words, nodes are numbers.
+    /// openraft's type configuration: commands and node IDs are both `u64`.
     pub Types:
         D = u64,
         R = (),
@@ -31,37 +31,37 @@ openraft::declare_raft_types!(
 );
 
 pub(super) type LogEntry = openraft::Entry<Types>;
-type Stored<T> = Result<T, StorageError<u64>>;
+type StorageResult<T> = Result<T, StorageError<u64>>;
 type Sender<T> = <Runtime as AsyncRuntime>::OneshotSender<T>;
 
-/// What the parts of openraft and the adapter share.
+/// State shared between openraft's components and the adapter.
 #[derive(Debug, Default)]
-pub(super) struct Shared {
+pub(super) struct IoState {
     pub(super) log: Vec<LogEntry>,
     pub(super) vote: Option<Vote<u64>>,
-    /// What openraft has asked for and is not done yet, in order.
-    pub(super) asked: Vec<Asked>,
-    /// The number of the last request that this node has sent.
-    pub(super) last_call: u64,
-    /// The requests of this node that have no response yet.
-    pub(super) calls: BTreeMap<u64, Sender<Rc<Response>>>,
+    /// I/O requests that the adapter has not executed yet, in order.
+    pub(super) pending: Vec<IoRequest>,
+    /// The ID of the last RPC that this node sent.
+    pub(super) last_request_id: u64,
+    /// Response channels of this node's outstanding RPCs, by request ID.
+    pub(super) response_senders: BTreeMap<u64, Sender<Rc<Response>>>,
 }
 
-impl Shared {
-    /// Sends a request. Returns its number.
-    fn send(&mut self, to: NodeId, request: Request, waiting: Sender<Rc<Response>>) -> u64 {
-        self.last_call += 1;
-        self.calls.insert(self.last_call, waiting);
-        self.asked.push(Asked::Send(to, Wire::Request(self.last_call, Rc::new(request))));
-        self.last_call
+impl IoState {
+    /// Queues an RPC and returns its request ID.
+    fn send(&mut self, to: NodeId, request: Request, sender: Sender<Rc<Response>>) -> u64 {
+        self.last_request_id += 1;
+        self.response_senders.insert(self.last_request_id, sender);
+        self.pending.push(IoRequest::Send(to, Wire::Request(self.last_request_id, Rc::new(request))));
+        self.last_request_id
     }
 }
 
-/// An operation that openraft asked for.
+/// An I/O operation requested by openraft.
 #[derive(Debug)]
-pub(super) enum Asked {
+pub(super) enum IoRequest {
     SaveVote(Vote<u64>),
-    /// The log from this index on is replaced by these entries.
+    /// Replaces the log suffix starting at this index with these entries.
     SaveLog(Index, Vec<LogEntry>),
     Send(NodeId, Wire),
     Apply(Index, Option<Command>),
@@ -69,60 +69,60 @@ pub(super) enum Asked {
     Refuse(Command, Option<u64>),
 }
 
-/// A message between two nodes. The number connects a response with its request.
+/// A message between two nodes. The request ID matches a response to its request.
 #[derive(Clone, Debug, Default)]
 pub enum Wire {
-    /// Only stands in memory that no message uses yet.
+    /// A placeholder for unused message slots.
     #[default]
     Nothing,
-    /// A call of a function of the other node.
+    /// An RPC request with its ID.
     Request(u64, Rc<Request>),
-    /// What that function returned.
+    /// An RPC response with the ID of its request.
     Response(u64, Rc<Response>),
 }
 
-/// A call of a function of another node.
+/// An RPC request.
 #[derive(Debug)]
 pub enum Request {
     AppendEntries(AppendEntriesRequest<Types>),
     Vote(VoteRequest<u64>),
 }
 
-/// What the function returned.
+/// An RPC response.
 #[derive(Debug)]
 pub enum Response {
     AppendEntries {
         response: AppendEntriesResponse<u64>,
-        /// The vote of the request: the response does not repeat it.
+        /// The vote from the request, which openraft's response does not include.
         vote: Vote<u64>,
-        /// The last index that the request had, if it was accepted.
+        /// The last index in the request, if the follower accepted it.
         accepted: Option<Index>,
     },
     Vote(VoteResponse<u64>),
 }
 
-/// One side of what is shared: the storage, the state machine or the network.
+/// A handle to the shared state. It serves as openraft's storage, state machine and network.
 #[derive(Clone, Debug)]
-pub(super) struct Desk(pub(super) Rc<RefCell<Shared>>);
+pub(super) struct SimulatedIo(pub(super) Rc<RefCell<IoState>>);
 
-impl Desk {
-    /// Hands a response to the task that waits for it.
-    pub(super) fn answered(&self, number: u64, response: &Rc<Response>) {
+impl SimulatedIo {
+    /// Delivers a response to the task waiting for it.
+    pub(super) fn deliver_response(&self, request_id: u64, response: &Rc<Response>) {
         use openraft::async_runtime::AsyncOneshotSendExt;
-        let waiting = self.0.borrow_mut().calls.remove(&number);
-        if let Some(waiting) = waiting {
-            // The task may have given up.
-            let _ = waiting.send(Rc::clone(response));
+        let sender = self.0.borrow_mut().response_senders.remove(&request_id);
+        if let Some(sender) = sender {
+            // The task may have stopped waiting.
+            let _ = sender.send(Rc::clone(response));
         }
     }
 
-    pub(super) fn ask(&self, asked: Asked) {
-        self.0.borrow_mut().asked.push(asked);
+    pub(super) fn enqueue(&self, request: IoRequest) {
+        self.0.borrow_mut().pending.push(request);
     }
 }
 
-impl RaftLogReader<Types> for Desk {
-    async fn try_get_log_entries<R>(&mut self, range: R) -> Stored<Vec<LogEntry>>
+impl RaftLogReader<Types> for SimulatedIo {
+    async fn try_get_log_entries<R>(&mut self, range: R) -> StorageResult<Vec<LogEntry>>
     where
         R: RangeBounds<u64> + Clone + Debug + openraft::OptionalSend,
     {
@@ -142,10 +142,10 @@ impl RaftLogReader<Types> for Desk {
     }
 }
 
-impl RaftLogStorage<Types> for Desk {
+impl RaftLogStorage<Types> for SimulatedIo {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
+    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
         let last_log_id = self.0.borrow().log.last().map(|entry| entry.log_id);
         Ok(LogState { last_purged_log_id: None, last_log_id })
     }
@@ -154,58 +154,61 @@ impl RaftLogStorage<Types> for Desk {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Stored<()> {
+    async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
         self.0.borrow_mut().vote = Some(*vote);
-        self.ask(Asked::SaveVote(*vote));
+        self.enqueue(IoRequest::SaveVote(*vote));
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Stored<Option<Vote<u64>>> {
+    async fn read_vote(&mut self) -> StorageResult<Option<Vote<u64>>> {
         Ok(self.0.borrow().vote)
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Stored<()>
+    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> StorageResult<()>
     where
         I: IntoIterator<Item = LogEntry> + openraft::OptionalSend,
         I::IntoIter: openraft::OptionalSend,
     {
         let entries: Vec<LogEntry> = entries.into_iter().collect();
-        let mut shared = self.0.borrow_mut();
-        let from = shared.log.len();
+        let mut state = self.0.borrow_mut();
+        let from = state.log.len();
         let first = entries.first().map_or(from as u64, |entry| entry.log_id.index);
         assert_eq!(first, from as u64, "openraft appends right after the end of its log");
-        shared.log.extend(entries.iter().cloned());
-        drop(shared);
-        self.ask(Asked::SaveLog(first + 1, entries));
+        state.log.extend(entries.iter().cloned());
+        drop(state);
+        self.enqueue(IoRequest::SaveLog(first + 1, entries));
         callback.log_io_completed(Ok(()));
         Ok(())
     }
 
-    async fn truncate(&mut self, log_id: LogId<u64>) -> Stored<()> {
+    async fn truncate(&mut self, log_id: LogId<u64>) -> StorageResult<()> {
         self.0.borrow_mut().log.truncate(log_id.index as usize);
-        self.ask(Asked::SaveLog(log_id.index + 1, Vec::new()));
+        self.enqueue(IoRequest::SaveLog(log_id.index + 1, Vec::new()));
         Ok(())
     }
 
-    async fn purge(&mut self, _: LogId<u64>) -> Stored<()> {
+    async fn purge(&mut self, _: LogId<u64>) -> StorageResult<()> {
         unreachable!("without snapshots nothing is purged")
     }
 }
 
-impl RaftStateMachine<Types> for Desk {
+impl RaftStateMachine<Types> for SimulatedIo {
     type SnapshotBuilder = Self;
 
-    /// The state machine is new after each start, and gets all entries again.
-    async fn applied_state(&mut self) -> Stored<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
+    /// The state machine is empty after every restart, so all entries are applied again.
+    async fn applied_state(
+        &mut self,
+    ) -> StorageResult<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
         Ok((None, StoredMembership::default()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Stored<Vec<()>>
+    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<()>>
     where
         I: IntoIterator<Item = LogEntry> + openraft::OptionalSend,
         I::IntoIter: openraft::OptionalSend,
     {
-        let apply = |entry: LogEntry| self.ask(Asked::Apply(entry.log_id.index + 1, command(&entry)));
+        let apply =
+            |entry: LogEntry| self.enqueue(IoRequest::Apply(entry.log_id.index + 1, entry_command(&entry)));
         Ok(entries.into_iter().map(apply).collect())
     }
 
@@ -213,7 +216,7 @@ impl RaftStateMachine<Types> for Desk {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Stored<Box<Cursor<Vec<u8>>>> {
+    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
         unreachable!("the adapter takes no snapshots")
     }
 
@@ -221,69 +224,69 @@ impl RaftStateMachine<Types> for Desk {
         &mut self,
         _: &SnapshotMeta<u64, EmptyNode>,
         _: Box<Cursor<Vec<u8>>>,
-    ) -> Stored<()> {
+    ) -> StorageResult<()> {
         unreachable!("the adapter takes no snapshots")
     }
 
-    async fn get_current_snapshot(&mut self) -> Stored<Option<Snapshot<Types>>> {
+    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {
         Ok(None)
     }
 }
 
-impl RaftSnapshotBuilder<Types> for Desk {
-    async fn build_snapshot(&mut self) -> Stored<Snapshot<Types>> {
+impl RaftSnapshotBuilder<Types> for SimulatedIo {
+    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
         unreachable!("the adapter takes no snapshots")
     }
 }
 
-impl RaftNetworkFactory<Types> for Desk {
+impl RaftNetworkFactory<Types> for SimulatedIo {
     type Network = Peer;
 
     async fn new_client(&mut self, target: u64, _: &EmptyNode) -> Peer {
-        Peer { desk: self.clone(), to: NodeId(target as u8) }
+        Peer { io: self.clone(), to: NodeId(target as u8) }
     }
 }
 
-/// The way to one other node.
+/// A connection to one peer.
 #[derive(Debug)]
 pub(super) struct Peer {
-    desk: Desk,
+    io: SimulatedIo,
     to: NodeId,
 }
 
 impl Peer {
-    /// Sends a request and waits for the response. openraft itself ends the waiting if it takes too long.
+    /// Sends a request and waits for the response. openraft enforces the timeout.
     async fn call<E: std::error::Error>(
         &self,
         request: Request,
     ) -> Result<Rc<Response>, RPCError<u64, EmptyNode, RaftError<u64, E>>> {
         let (sender, receiver) = Runtime::oneshot();
-        let number = self.desk.0.borrow_mut().send(self.to, request, sender);
-        let _forgotten = Forget { desk: self.desk.clone(), number };
+        let request_id = self.io.0.borrow_mut().send(self.to, request, sender);
+        let _guard = PendingRequestGuard { io: self.io.clone(), request_id };
         receiver.await.map_err(|error| RPCError::Network(NetworkError::new(&error)))
     }
 }
 
-/// Forgets a request when nothing waits for its response any longer.
-struct Forget {
-    desk: Desk,
-    number: u64,
+/// Removes an outstanding RPC when its caller stops waiting for the response.
+struct PendingRequestGuard {
+    io: SimulatedIo,
+    request_id: u64,
 }
 
-impl Drop for Forget {
+impl Drop for PendingRequestGuard {
     fn drop(&mut self) {
-        self.desk.0.borrow_mut().calls.remove(&self.number);
+        self.io.0.borrow_mut().response_senders.remove(&self.request_id);
     }
 }
 
-type Answer<T, E = openraft::error::Infallible> = Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
+type RpcResult<T, E = openraft::error::Infallible> = Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
 
 impl RaftNetwork<Types> for Peer {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Answer<AppendEntriesResponse<u64>> {
+    ) -> RpcResult<AppendEntriesResponse<u64>> {
         let response = self.call(Request::AppendEntries(request)).await?;
         let Response::AppendEntries { response, .. } = &*response else {
             unreachable!("the number belongs to AppendEntries")
@@ -296,7 +299,7 @@ impl RaftNetwork<Types> for Peer {
         })
     }
 
-    async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Answer<VoteResponse<u64>> {
+    async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> RpcResult<VoteResponse<u64>> {
         let response = self.call(Request::Vote(request)).await?;
         let Response::Vote(response) = &*response else { unreachable!("the number belongs to a vote") };
         Ok(response.clone())
@@ -306,13 +309,13 @@ impl RaftNetwork<Types> for Peer {
         &mut self,
         _: InstallSnapshotRequest<Types>,
         _: RPCOption,
-    ) -> Answer<InstallSnapshotResponse<u64>, InstallSnapshotError> {
+    ) -> RpcResult<InstallSnapshotResponse<u64>, InstallSnapshotError> {
         unreachable!("the adapter takes no snapshots")
     }
 }
 
 /// The command in an entry, if there is one.
-pub(super) fn command(entry: &LogEntry) -> Option<Command> {
+pub(super) fn entry_command(entry: &LogEntry) -> Option<Command> {
     match entry.payload {
         EntryPayload::Normal(word) => Command::from_word(word),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,

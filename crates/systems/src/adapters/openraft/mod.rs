@@ -1,19 +1,21 @@
 //! Adapter for the crate openraft.
 //!
-//! openraft is asynchronous. It gets a runtime of one thread and virtual time (`runtime`), and storage and network that
-//! note what it asks for (`io`). After each event the adapter runs all tasks until they wait, and then does what
-//! openraft asked for, in its order. The interval timer runs out when the next sleep of openraft ends.
+//! openraft is asynchronous. It runs on a single-threaded runtime with virtual time (`runtime`),
+//! with storage and a network that queue its requests (`io`). After each event the adapter runs all
+//! tasks until they block, then executes the queued requests in order. The interval timer fires at
+//! openraft's next sleep deadline.
 //!
-//! In openraft a term can have several leaders, one after the other, and a pair of term and node takes the place that
-//! the term has in Raft. So a term here is such a pair: the term in the upper bits, the node in the lower eight. The
-//! flag that openraft stores with a vote, "a quorum has granted it", is kept beside the vote.
+//! In openraft a term can have several successive leaders, and a (term, node) pair plays the role
+//! of Raft's term. The simulator's term encodes this pair: the term in the high bits and the node in
+//! the low eight. openraft's flag for a vote granted by a quorum is persisted alongside the vote.
 //!
-//! openraft counts entries from 0, so its entry `i` has the index `i + 1` here. The first one is the membership.
+//! openraft numbers entries from 0, so its entry `i` has index `i + 1` here. The first entry is the
+//! membership.
 
 mod io;
 mod runtime;
 
-use io::{Asked, Desk, LogEntry, Request, Response, Shared, Types, command};
+use io::{IoRequest, IoState, LogEntry, Request, Response, SimulatedIo, Types, entry_command};
 use openraft::error::{ClientWriteError, RaftError};
 use openraft::raft::AppendEntriesResponse;
 use openraft::{Config, EntryPayload, LeaderId, LogId, Membership, Raft, RaftState, ServerState, Vote};
@@ -26,85 +28,104 @@ use std::sync::Arc;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::SystemConfig;
+use whitewater_sim::contract_types::{HardState, NotLeader, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Timer};
 
 pub use io::Wire;
 
-/// How many requests of a peer are remembered, to recognise a duplicate.
-const REMEMBERED: usize = 1000;
+/// Number of recent request IDs kept per peer to detect duplicates.
+const DEDUP_WINDOW: usize = 1000;
 
-/// The system openraft. It has no options and takes no snapshots.
+/// The openraft system. It has no options and takes no snapshots.
 #[derive(Clone, Copy, Debug)]
 pub struct Openraft;
 
 impl System for Openraft {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        match choice.options.keys().chain(&choice.bug).next() {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        match config.options.keys().chain(&config.bug).next() {
             Some(name) => Err(Unsupported(format!("openraft has no option or bug `{name}`"))),
             None => Ok(Self),
         }
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let executor = Executor::new(boot.luck);
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let executor = Executor::new(start_state.luck);
         let _entered = executor.enter(effects.clock());
-        let members: BTreeSet<u64> = (0..boot.voters).map(u64::from).collect();
-        let desk =
-            Desk(Rc::new(RefCell::new(stored(&boot, &members, effects.kept() == [1], effects.clock()))));
-        let config = Arc::new(config(&boot));
-        let started = Rc::new(RefCell::new(None));
-        let (task_desk, task_started) = (desk.clone(), Rc::clone(&started));
-        let (me, new) = (boot.node.0.into(), desk.0.borrow().vote.is_none() && boot.log.is_empty());
+        let members: BTreeSet<u64> = (0..start_state.voters).map(u64::from).collect();
+        let io = SimulatedIo(Rc::new(RefCell::new(recover_state(
+            &start_state,
+            &members,
+            effects.kept() == [1],
+            effects.clock(),
+        ))));
+        let config = Arc::new(raft_config(&start_state));
+        let raft_slot = Rc::new(RefCell::new(None));
+        let (task_io, task_raft_slot) = (io.clone(), Rc::clone(&raft_slot));
+        let (node_id, is_first_start) =
+            (start_state.node.0.into(), io.0.borrow().vote.is_none() && start_state.log.is_empty());
         executor.spawn(async move {
-            let (log, machine) = (task_desk.clone(), task_desk.clone());
-            let raft = Raft::new(me, config, task_desk, log, machine).await.expect("the disk is readable");
-            task_started.replace(Some(raft.clone()));
-            if new {
-                // A message from another node may come first. Then this node has the membership from there.
+            let (log, state_machine) = (task_io.clone(), task_io.clone());
+            let raft =
+                Raft::new(node_id, config, task_io, log, state_machine).await.expect("the disk is readable");
+            task_raft_slot.replace(Some(raft.clone()));
+            if is_first_start {
+                // This fails if a peer's message arrived first, in which case the membership
+                // comes from that peer.
                 let _ = raft.initialize(members).await;
             }
         });
         executor.run();
-        let raft = started.take().expect("openraft starts without waiting for time");
-        let heard = vec![BTreeSet::new(); boot.voters.into()];
-        let mut server =
-            Server { raft, executor, desk, heard, seen: Rc::default(), applied: 0, changed_from: None };
-        server.carry_out(effects);
+        let raft = raft_slot.take().expect("openraft starts without waiting for time");
+        let recent_request_ids = vec![BTreeSet::new(); start_state.voters.into()];
+        let mut server = Server {
+            raft,
+            executor,
+            io,
+            recent_request_ids,
+            status: Rc::default(),
+            applied: 0,
+            changed_from: None,
+        };
+        server.run_until_idle(effects);
         server
     }
 }
 
-/// What openraft finds on its disk.
-fn stored(boot: &StartState<'_>, members: &BTreeSet<u64>, granted: bool, now: Nanos) -> Shared {
-    let HardState { term, vote } = boot.hard_state;
-    let vote = vote.map(|_| Vote { leader_id: leader(term), committed: granted });
-    let entry = |(index, entry): (usize, &Entry)| LogEntry {
-        log_id: LogId::new(leader(entry.term), index as u64),
-        payload: match entry.command {
+/// Rebuilds openraft's vote and log from the simulated disk.
+fn recover_state(
+    start_state: &StartState<'_>,
+    members: &BTreeSet<u64>,
+    vote_committed: bool,
+    now: Nanos,
+) -> IoState {
+    let HardState { term, vote } = start_state.hard_state;
+    let vote = vote.map(|_| Vote { leader_id: to_leader_id(term), committed: vote_committed });
+    let to_log_entry = |(index, to_log_entry): (usize, &Entry)| LogEntry {
+        log_id: LogId::new(to_leader_id(to_log_entry.term), index as u64),
+        payload: match to_log_entry.command {
             Some(command) => EntryPayload::Normal(command.word()),
             None if index == 0 => EntryPayload::Membership(Membership::new(vec![members.clone()], None)),
             None => EntryPayload::Blank,
         },
     };
-    // No request has the number of one that this node sent before a crash.
-    Shared {
-        log: boot.log.iter().enumerate().map(entry).collect(),
+    // Request IDs start at the current time, so that IDs from before a crash are not reused.
+    IoState {
+        log: start_state.log.iter().enumerate().map(to_log_entry).collect(),
         vote,
-        last_call: now,
-        ..Shared::default()
+        last_request_id: now,
+        ..IoState::default()
     }
 }
 
-fn config(boot: &StartState<'_>) -> Config {
+fn raft_config(start_state: &StartState<'_>) -> Config {
     let milliseconds = |time: Nanos| (time / 1_000_000).max(1);
     let config = Config {
-        heartbeat_interval: milliseconds(boot.heartbeat),
-        election_timeout_min: milliseconds(boot.election_timeout.0),
-        election_timeout_max: milliseconds(boot.election_timeout.1),
+        heartbeat_interval: milliseconds(start_state.heartbeat),
+        election_timeout_min: milliseconds(start_state.election_timeout.0),
+        election_timeout_max: milliseconds(start_state.election_timeout.1),
         snapshot_policy: openraft::SnapshotPolicy::Never,
         ..Config::default()
     };
@@ -115,17 +136,17 @@ fn config(boot: &StartState<'_>) -> Config {
 pub struct Server {
     raft: Raft<Types>,
     executor: Rc<Executor>,
-    desk: Desk,
-    /// For each peer, the numbers of its last requests. Over TCP no request comes twice.
-    heard: Vec<BTreeSet<u64>>,
-    /// What openraft showed of its state after the last step.
-    seen: Rc<Cell<Seen>>,
+    io: SimulatedIo,
+    /// Recent request IDs per peer, used to drop duplicates, which TCP would never deliver.
+    recent_request_ids: Vec<BTreeSet<u64>>,
+    /// openraft's role, term and commit index after the last step.
+    status: Rc<Cell<NodeStatus>>,
     applied: Index,
     changed_from: Option<Index>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Seen {
+struct NodeStatus {
     role: Role,
     term: Term,
     commit_index: Index,
@@ -133,7 +154,7 @@ struct Seen {
 
 impl fmt::Debug for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Server").field("seen", &self.seen).finish_non_exhaustive()
+        f.debug_struct("Server").field("seen", &self.status).finish_non_exhaustive()
     }
 }
 
@@ -151,28 +172,28 @@ impl Replica for Server {
         let _entered = Rc::clone(&self.executor).enter(effects.clock());
         let raft = self.raft.clone();
         match event {
-            Event::Message { from, message: Wire::Request(number, request) } => {
-                if self.is_new(from, *number) {
-                    self.call(from, *number, Rc::clone(request));
+            Event::Message { from, message: Wire::Request(request_id, request) } => {
+                if self.record_request_id(from, *request_id) {
+                    self.serve_request(from, *request_id, Rc::clone(request));
                 }
             }
-            Event::Message { message: Wire::Response(number, response), .. } => {
-                self.desk.answered(*number, response);
+            Event::Message { message: Wire::Response(request_id, response), .. } => {
+                self.io.deliver_response(*request_id, response);
             }
             Event::Request { command, .. } => {
-                let desk = self.desk.clone();
+                let io = self.io.clone();
                 self.executor.spawn(async move {
                     match raft.client_write(command.word()).await {
-                        Ok(written) => desk.ask(Asked::Reply(command, written.log_id.index + 1)),
-                        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to))) => {
-                            desk.ask(Asked::Refuse(command, to.leader_id));
+                        Ok(written) => io.enqueue(IoRequest::Reply(command, written.log_id.index + 1)),
+                        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
+                            io.enqueue(IoRequest::Refuse(command, forward.leader_id));
                         }
                         Err(_) => {}
                     }
                 });
             }
-            // A scenario can make an election timer run out. A leader has none.
-            Event::Timer(Timer::Election) if self.seen.get().role != Role::Leader => {
+            // A scenario can force an election timeout. Leaders have no election timer.
+            Event::Timer(Timer::Election) if self.status.get().role != Role::Leader => {
                 self.executor.spawn(async move {
                     raft.trigger().elect().await.expect("openraft runs");
                 })
@@ -180,7 +201,7 @@ impl Replica for Server {
             Event::DiskFailed => return effects.halt(),
             Event::Timer(_) | Event::Durable(_) | Event::Message { message: Wire::Nothing, .. } => {}
         }
-        self.carry_out(effects);
+        self.run_until_idle(effects);
     }
 
     fn describe(message: &Wire) -> MessageInfo {
@@ -189,14 +210,14 @@ impl Replica for Server {
             Wire::Request(_, request) => match &**request {
                 Request::Vote(request) => MessageInfo {
                     kind: Kind::RequestVote,
-                    term: term(&request.vote.leader_id),
+                    term: to_sim_term(&request.vote.leader_id),
                     ..MessageInfo::default()
                 },
                 Request::AppendEntries(request) => MessageInfo {
                     kind: Kind::AppendEntries,
-                    term: term(&request.vote.leader_id),
-                    commit_index: Some(index(request.leader_commit)),
-                    prev_log_index: index(request.prev_log_id),
+                    term: to_sim_term(&request.vote.leader_id),
+                    commit_index: Some(to_sim_index(request.leader_commit)),
+                    prev_log_index: to_sim_index(request.prev_log_id),
                     entries: request.entries.len() as u32,
                     ..MessageInfo::default()
                 },
@@ -204,13 +225,13 @@ impl Replica for Server {
             Wire::Response(_, response) => match &**response {
                 Response::Vote(response) => MessageInfo {
                     kind: Kind::RequestVoteReply,
-                    term: term(&response.vote.leader_id),
+                    term: to_sim_term(&response.vote.leader_id),
                     granted: Some(response.vote_granted),
                     ..MessageInfo::default()
                 },
                 Response::AppendEntries { vote, accepted, .. } => MessageInfo {
                     kind: Kind::AppendEntriesReply,
-                    term: term(&vote.leader_id),
+                    term: to_sim_term(&vote.leader_id),
                     granted: Some(accepted.is_some()),
                     acknowledged: *accepted,
                     ..MessageInfo::default()
@@ -221,19 +242,19 @@ impl Replica for Server {
 }
 
 impl Server {
-    /// Notes a request of a peer. Returns false if it came before.
-    fn is_new(&mut self, from: NodeId, number: u64) -> bool {
-        let heard = &mut self.heard[from.slot()];
-        if heard.len() > REMEMBERED {
-            heard.pop_first();
+    /// Records a peer's request ID. Returns false for a duplicate.
+    fn record_request_id(&mut self, from: NodeId, request_id: u64) -> bool {
+        let recent = &mut self.recent_request_ids[from.slot()];
+        if recent.len() > DEDUP_WINDOW {
+            recent.pop_first();
         }
-        heard.insert(number)
+        recent.insert(request_id)
     }
 
-    /// Calls the function of openraft that a peer asks for, and sends back what it returns. If openraft has stopped, the
-    /// peer gets no response.
-    fn call(&self, from: NodeId, number: u64, request: Rc<Request>) {
-        let (raft, desk) = (self.raft.clone(), self.desk.clone());
+    /// Passes a peer's RPC to openraft and sends the response. If openraft has stopped, no response
+    /// is sent.
+    fn serve_request(&self, from: NodeId, request_id: u64, request: Rc<Request>) {
+        let (raft, io) = (self.raft.clone(), self.io.clone());
         self.executor.spawn(async move {
             let response = match &*request {
                 Request::Vote(request) => raft.vote(request.clone()).await.ok().map(Response::Vote),
@@ -245,10 +266,10 @@ impl Server {
                             Response::AppendEntries { response, vote, accepted: None }
                         }
                         AppendEntriesResponse::Success => {
-                            Response::AppendEntries { response, vote, accepted: Some(index(last)) }
+                            Response::AppendEntries { response, vote, accepted: Some(to_sim_index(last)) }
                         }
                         AppendEntriesResponse::PartialSuccess(last) => {
-                            Response::AppendEntries { response, vote, accepted: Some(index(last)) }
+                            Response::AppendEntries { response, vote, accepted: Some(to_sim_index(last)) }
                         }
                         AppendEntriesResponse::Conflict => {
                             Response::AppendEntries { response, vote, accepted: None }
@@ -257,47 +278,47 @@ impl Server {
                 }
             };
             if let Some(response) = response {
-                desk.ask(Asked::Send(from, Wire::Response(number, Rc::new(response))));
+                io.enqueue(IoRequest::Send(from, Wire::Response(request_id, Rc::new(response))));
             }
         });
     }
 
-    /// Runs openraft until it waits, does what it asked for, and looks at its state.
-    fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
+    /// Runs openraft until it is idle, refreshes its status, and executes its I/O requests.
+    fn run_until_idle(&mut self, effects: &mut Effects<'_, Self>) {
         self.executor.run();
-        let seen = Rc::clone(&self.seen);
-        self.raft.external_request(move |state| seen.set(look(state)));
+        let status = Rc::clone(&self.status);
+        self.raft.external_request(move |state| status.set(node_status(state)));
         self.executor.run();
-        let asked = std::mem::take(&mut self.desk.0.borrow_mut().asked);
-        for asked in asked {
-            self.do_asked(asked, effects);
+        let requests = std::mem::take(&mut self.io.0.borrow_mut().pending);
+        for request in requests {
+            self.execute_request(request, effects);
         }
         if let Some(deadline) = self.executor.next_deadline() {
             effects.set_interval_timer(deadline.saturating_sub(effects.clock()).max(1));
         }
     }
 
-    fn do_asked(&mut self, asked: Asked, effects: &mut Effects<'_, Self>) {
-        match asked {
-            Asked::SaveVote(Vote { leader_id, committed }) => {
+    fn execute_request(&mut self, request: IoRequest, effects: &mut Effects<'_, Self>) {
+        match request {
+            IoRequest::SaveVote(Vote { leader_id, committed }) => {
                 let vote = Some(NodeId(leader_id.node_id as u8));
                 effects.keep(&[committed.into()]);
-                effects.write(Some(HardState { term: term(&leader_id), vote }), None);
+                effects.write(Some(HardState { term: to_sim_term(&leader_id), vote }), None);
                 effects.sync();
             }
-            Asked::SaveLog(first, entries) => {
-                let entries: Vec<Entry> = entries.iter().map(ours).collect();
+            IoRequest::SaveLog(first, entries) => {
+                let entries: Vec<Entry> = entries.iter().map(to_sim_entry).collect();
                 effects.write(None, Some((first, &entries)));
                 effects.sync();
                 self.changed_from = Some(self.changed_from.map_or(first, |lowest| lowest.min(first)));
             }
-            Asked::Send(to, message) => effects.send(to, &message),
-            Asked::Apply(index, command) => {
+            IoRequest::Send(to, message) => effects.send(to, &message),
+            IoRequest::Apply(index, command) => {
                 self.applied = index;
                 effects.apply(index, command);
             }
-            Asked::Reply(command, index) => effects.reply(command, index),
-            Asked::Refuse(command, leader) => {
+            IoRequest::Reply(command, index) => effects.reply(command, index),
+            IoRequest::Refuse(command, leader) => {
                 effects.refuse(command, NotLeader { hint: leader.map(|node| NodeId(node as u8)) });
             }
         }
@@ -306,19 +327,19 @@ impl Server {
 
 impl Observe for Server {
     fn look(&self) -> Observation {
-        let Seen { role, term, commit_index } = self.seen.get();
+        let NodeStatus { role, term, commit_index } = self.status.get();
         Observation {
             role,
             term,
             commit_index,
             last_applied: self.applied,
-            last_index: self.desk.0.borrow().log.len() as Index,
+            last_index: self.io.0.borrow().log.len() as Index,
             changed_from: self.changed_from,
         }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        ours(&self.desk.0.borrow().log[index as usize - 1])
+        to_sim_entry(&self.io.0.borrow().log[index as usize - 1])
     }
 
     fn seen(&mut self) {
@@ -326,27 +347,31 @@ impl Observe for Server {
     }
 }
 
-fn look(state: &RaftState<u64, openraft::EmptyNode, Instant>) -> Seen {
+fn node_status(state: &RaftState<u64, openraft::EmptyNode, Instant>) -> NodeStatus {
     let role = match state.server_state {
         ServerState::Leader => Role::Leader,
         ServerState::Candidate => Role::Candidate,
         ServerState::Learner | ServerState::Follower | ServerState::Shutdown => Role::Follower,
     };
-    Seen { role, term: term(&state.vote_ref().leader_id), commit_index: index(state.committed) }
+    NodeStatus {
+        role,
+        term: to_sim_term(&state.vote_ref().leader_id),
+        commit_index: to_sim_index(state.committed),
+    }
 }
 
-fn ours(entry: &LogEntry) -> Entry {
-    Entry { term: term(&entry.log_id.leader_id), command: command(entry) }
+fn to_sim_entry(entry: &LogEntry) -> Entry {
+    Entry { term: to_sim_term(&entry.log_id.leader_id), command: entry_command(entry) }
 }
 
-fn index(log_id: Option<LogId<u64>>) -> Index {
+fn to_sim_index(log_id: Option<LogId<u64>>) -> Index {
     log_id.map_or(0, |log_id| log_id.index + 1)
 }
 
-fn term(leader: &LeaderId<u64>) -> Term {
+fn to_sim_term(leader: &LeaderId<u64>) -> Term {
     leader.term << 8 | leader.node_id
 }
 
-fn leader(term: Term) -> LeaderId<u64> {
+fn to_leader_id(term: Term) -> LeaderId<u64> {
     LeaderId::new(term >> 8, term & 0xff)
 }

@@ -1,12 +1,12 @@
-//! The asynchronous runtime that openraft runs on here: one thread, the time of the simulated node, and random numbers
-//! from the seed.
+//! A deterministic async runtime for openraft: one thread, the simulated node's clock, and seeded
+//! random numbers.
 //!
-//! openraft reaches its runtime through functions without a receiver, such as `spawn` and `now`. So the executor of the
-//! node that is running stands in a thread-local variable, from [`Executor::enter`] until the guard is dropped.
+//! openraft calls its runtime through associated functions such as `spawn` and `now`, so the
+//! current node's executor is kept in a thread-local from [`Executor::enter`] until the guard drops.
 //!
-//! Tasks run in the order in which they were woken. Sleeps end one at a time, in the order of their deadlines, and only
-//! when no task has anything to do. So no task ever finds two of the things that it waits for at once, and the random
-//! choice that `tokio::select!` would make then never happens.
+//! Tasks run in wake order. Sleeps expire one at a time in deadline order, and only when all tasks
+//! are idle. A task therefore never finds two of its futures ready at once, and `tokio::select!`
+//! never has to choose at random.
 
 use openraft::async_runtime::AsyncRuntime;
 use openraft::{OptionalSend, TokioRuntime};
@@ -22,60 +22,60 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::chance;
+use whitewater_scenario::draws;
 
 thread_local! {
-    static RUNNING: RefCell<Option<Rc<Executor>>> = const { RefCell::new(None) };
+    static CURRENT_EXECUTOR: RefCell<Option<Rc<Executor>>> = const { RefCell::new(None) };
 }
 
 type Task = Pin<Box<dyn Future<Output = ()>>>;
-type Woken = Arc<Mutex<VecDeque<u64>>>;
+type ReadyQueue = Arc<Mutex<VecDeque<u64>>>;
 
 /// Runs the tasks of one node.
 pub(super) struct Executor {
     now: Cell<Nanos>,
-    luck: u64,
-    draws: Cell<u64>,
-    /// The number of the next task or sleep.
-    next: Cell<u64>,
+    seed: u64,
+    draw_count: Cell<u64>,
+    /// The ID for the next task or sleep.
+    next_id: Cell<u64>,
     tasks: RefCell<BTreeMap<u64, Task>>,
-    woken: Woken,
-    /// The sleeps that have not ended, with the waker of the task that waits.
+    ready_queue: ReadyQueue,
+    /// Wakers of pending sleeps, by deadline and ID.
     sleeps: RefCell<BTreeMap<(Nanos, u64), Waker>>,
 }
 
 impl Executor {
-    /// An executor without tasks. `luck` is the source of its random numbers.
-    pub(super) fn new(luck: u64) -> Rc<Self> {
+    /// Creates an empty executor whose random numbers derive from `seed`.
+    pub(super) fn new(seed: u64) -> Rc<Self> {
         Rc::new(Self {
             now: Cell::new(0),
-            luck,
-            draws: Cell::new(0),
-            next: Cell::new(0),
+            seed,
+            draw_count: Cell::new(0),
+            next_id: Cell::new(0),
             tasks: RefCell::default(),
-            woken: Woken::default(),
+            ready_queue: ReadyQueue::default(),
             sleeps: RefCell::default(),
         })
     }
 
-    /// Makes this the executor of the thread, at the time `now`.
-    pub(super) fn enter(self: &Rc<Self>, now: Nanos) -> Entered {
+    /// Makes this the thread's current executor and sets its clock to `now`.
+    pub(super) fn enter(self: &Rc<Self>, now: Nanos) -> EnterGuard {
         self.now.set(now);
-        Entered(RUNNING.replace(Some(Rc::clone(self))))
+        EnterGuard(CURRENT_EXECUTOR.replace(Some(Rc::clone(self))))
     }
 
-    /// Adds a task. It starts when [`Executor::run`] comes to it.
+    /// Adds a task, which is first polled by [`Executor::run`].
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
-        let number = self.number();
-        self.tasks.borrow_mut().insert(number, Box::pin(task));
-        wake(&self.woken, number);
+        let task_id = self.allocate_id();
+        self.tasks.borrow_mut().insert(task_id, Box::pin(task));
+        wake(&self.ready_queue, task_id);
     }
 
-    /// Runs all tasks until each of them waits for a message or for a later time.
+    /// Runs tasks until all are blocked on a message or a future deadline.
     pub(super) fn run(&self) {
         loop {
-            while let Some(number) = self.next_woken() {
-                self.poll(number);
+            while let Some(task_id) = self.pop_ready() {
+                self.poll(task_id);
             }
             let due = self.next_deadline().is_some_and(|deadline| deadline <= self.now.get());
             let Some((_, waker)) = due.then(|| self.sleeps.borrow_mut().pop_first()).flatten() else {
@@ -85,33 +85,33 @@ impl Executor {
         }
     }
 
-    /// When the next sleep ends, by the clock of the node.
+    /// The earliest sleep deadline, on the node's clock.
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
         self.sleeps.borrow().first_key_value().map(|(&(deadline, _), _)| deadline)
     }
 
-    /// Drops all tasks. They hold the executor, which would otherwise never be freed.
+    /// Drops all tasks. They reference the executor, which would otherwise leak.
     pub(super) fn clear(&self) {
         let tasks = self.tasks.take();
         drop(tasks);
         self.tasks.take();
     }
 
-    fn poll(&self, number: u64) {
-        // A task that has ended may be woken once more.
-        let Some(mut task) = self.tasks.borrow_mut().remove(&number) else { return };
-        let waker = Waker::from(Arc::new(TaskWaker { number, woken: Arc::clone(&self.woken) }));
+    fn poll(&self, task_id: u64) {
+        // A finished task may still be woken.
+        let Some(mut task) = self.tasks.borrow_mut().remove(&task_id) else { return };
+        let waker = Waker::from(Arc::new(TaskWaker { task_id, ready_queue: Arc::clone(&self.ready_queue) }));
         if task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
-            self.tasks.borrow_mut().insert(number, task);
+            self.tasks.borrow_mut().insert(task_id, task);
         }
     }
 
-    fn next_woken(&self) -> Option<u64> {
-        self.woken.lock().unwrap_or_else(PoisonError::into_inner).pop_front()
+    fn pop_ready(&self) -> Option<u64> {
+        self.ready_queue.lock().unwrap_or_else(PoisonError::into_inner).pop_front()
     }
 
-    fn number(&self) -> u64 {
-        self.next.replace(self.next.get() + 1)
+    fn allocate_id(&self) -> u64 {
+        self.next_id.replace(self.next_id.get() + 1)
     }
 }
 
@@ -121,38 +121,38 @@ impl fmt::Debug for Executor {
     }
 }
 
-/// Gives the thread back to the executor that it had before.
-pub(super) struct Entered(Option<Rc<Executor>>);
+/// Restores the thread's previous executor on drop.
+pub(super) struct EnterGuard(Option<Rc<Executor>>);
 
-impl Drop for Entered {
+impl Drop for EnterGuard {
     fn drop(&mut self) {
-        RUNNING.set(self.0.take());
+        CURRENT_EXECUTOR.set(self.0.take());
     }
 }
 
-fn running() -> Rc<Executor> {
-    RUNNING.with_borrow(Clone::clone).expect("openraft runs only while its node handles an event")
+fn current_executor() -> Rc<Executor> {
+    CURRENT_EXECUTOR.with_borrow(Clone::clone).expect("openraft runs only while its node handles an event")
 }
 
 struct TaskWaker {
-    number: u64,
-    woken: Woken,
+    task_id: u64,
+    ready_queue: ReadyQueue,
 }
 
 impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
-        wake(&self.woken, self.number);
+        wake(&self.ready_queue, self.task_id);
     }
 }
 
-fn wake(woken: &Woken, number: u64) {
-    let mut woken = woken.lock().unwrap_or_else(PoisonError::into_inner);
-    if !woken.contains(&number) {
-        woken.push_back(number);
+fn wake(ready_queue: &ReadyQueue, task_id: u64) {
+    let mut ready_queue = ready_queue.lock().unwrap_or_else(PoisonError::into_inner);
+    if !ready_queue.contains(&task_id) {
+        ready_queue.push_back(task_id);
     }
 }
 
-/// The runtime in the form in which openraft asks for it.
+/// The simulator's implementation of openraft's `AsyncRuntime`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Runtime;
 
@@ -163,7 +163,7 @@ impl AsyncRuntime for Runtime {
     type Instant = Instant;
     type TimeoutError = Elapsed;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = Timeout<T>;
-    type ThreadLocalRng = Luck;
+    type ThreadLocalRng = SeededRng;
     type OneshotSender<T: OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
     type OneshotReceiver<T: OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotReceiver<T>;
     type OneshotReceiverError = <TokioRuntime as AsyncRuntime>::OneshotReceiverError;
@@ -174,9 +174,9 @@ impl AsyncRuntime for Runtime {
         T::Output: OptionalSend + 'static,
     {
         let (sender, receiver) = Self::oneshot();
-        running().spawn(async move {
+        current_executor().spawn(async move {
             use openraft::async_runtime::AsyncOneshotSendExt;
-            // The other end is gone if no task waits for the result.
+            // The receiver is dropped if no task waits for the result.
             let _ = sender.send(future.await);
         });
         JoinHandle(receiver)
@@ -187,9 +187,9 @@ impl AsyncRuntime for Runtime {
     }
 
     fn sleep_until(deadline: Instant) -> Sleep {
-        let executor = running();
-        let key = (deadline.0, executor.number());
-        Sleep { executor, key, begun: false }
+        let executor = current_executor();
+        let key = (deadline.0, executor.allocate_id());
+        Sleep { executor, key, registered: false }
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Timeout<F> {
@@ -201,12 +201,12 @@ impl AsyncRuntime for Runtime {
     }
 
     fn is_panic(_: &JoinError) -> bool {
-        // A panic of a task is a panic of the whole node here.
+        // A panic in a task propagates to the whole node, so it is never a join error.
         false
     }
 
-    fn thread_rng() -> Luck {
-        Luck(running())
+    fn thread_rng() -> SeededRng {
+        SeededRng(current_executor())
     }
 
     fn oneshot<T: OptionalSend>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>) {
@@ -214,13 +214,13 @@ impl AsyncRuntime for Runtime {
     }
 }
 
-/// The time on the clock of the node that runs.
+/// A point in time on the current node's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Instant(Nanos);
 
 impl openraft::Instant for Instant {
     fn now() -> Self {
-        Self(running().now.get())
+        Self(current_executor().now.get())
     }
 }
 
@@ -260,13 +260,13 @@ impl Sub for Instant {
     }
 }
 
-/// Waits until a moment has come.
+/// A future that completes at a deadline.
 #[derive(Debug)]
 pub struct Sleep {
     executor: Rc<Executor>,
     key: (Nanos, u64),
-    /// True once a task waits for it. From then on it is over when the executor no longer lists it.
-    begun: bool,
+    /// True after the first poll. From then on, the sleep completes when the executor removes it.
+    registered: bool,
 }
 
 impl Future for Sleep {
@@ -274,12 +274,12 @@ impl Future for Sleep {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         let mut sleeps = self.executor.sleeps.borrow_mut();
-        if self.begun && !sleeps.contains_key(&self.key) {
+        if self.registered && !sleeps.contains_key(&self.key) {
             return Poll::Ready(());
         }
         sleeps.insert(self.key, context.waker().clone());
         drop(sleeps);
-        self.begun = true;
+        self.registered = true;
         Poll::Pending
     }
 }
@@ -313,7 +313,7 @@ impl<F: Future> Future for Timeout<F> {
     }
 }
 
-/// The error of a future that took too long.
+/// The error returned when a timeout expires.
 #[derive(Clone, Copy, Debug)]
 pub struct Elapsed;
 
@@ -340,7 +340,7 @@ impl<T: OptionalSend + 'static> Future for JoinHandle<T> {
     }
 }
 
-/// The error of a task that was dropped before it ended.
+/// The error returned when a task is dropped before it completes.
 #[derive(Clone, Copy, Debug)]
 pub struct JoinError;
 
@@ -350,19 +350,19 @@ impl fmt::Display for JoinError {
     }
 }
 
-/// The random numbers of the node that runs.
+/// The current node's deterministic random number generator.
 #[derive(Debug)]
-pub struct Luck(Rc<Executor>);
+pub struct SeededRng(Rc<Executor>);
 
-impl RngCore for Luck {
+impl RngCore for SeededRng {
     fn next_u32(&mut self) -> u32 {
         (self.next_u64() >> 32) as u32
     }
 
     fn next_u64(&mut self) -> u64 {
-        let draw = self.0.draws.get() + 1;
-        self.0.draws.set(draw);
-        chance::mix(self.0.luck, draw)
+        let draw = self.0.draw_count.get() + 1;
+        self.0.draw_count.set(draw);
+        draws::mix(self.0.seed, draw)
     }
 
     fn fill_bytes(&mut self, bytes: &mut [u8]) {

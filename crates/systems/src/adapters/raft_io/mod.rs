@@ -1,11 +1,12 @@
-//! Adapter for the crate raft-io: one event in, a list of actions out, and a log behind a trait.
+//! Adapter for the crate raft-io, which takes one event, returns a list of actions, and accesses its
+//! log through a trait.
 //!
-//! The interval timer is the tick, a fifth of a heartbeat. The crate changes its log while it handles an event. `Disk`
-//! notes these changes, and the adapter writes them in the same order, before it carries out the actions. So nothing is
-//! sent before the crate has synced what it relies on.
+//! The interval timer drives the tick, five times per heartbeat interval. The crate modifies its log
+//! while it handles an event. `RecordingLog` records these changes, and the adapter writes them in order
+//! before it executes the actions, so no message is sent before the state it relies on is durable.
 //!
-//! PreVote, ReadIndex, snapshots and changes of the members are the crate's own. If the members cannot change, the world's
-//! disk does not keep the entries that contain them: all nodes are members.
+//! The crate implements PreVote, ReadIndex, snapshots and membership changes. With membership changes
+//! disabled, all nodes are members and configurations are not stored on the simulated disk.
 
 mod members;
 
@@ -18,133 +19,140 @@ use std::fmt;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::plan::{MEMBERS, SystemConfig};
+use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
+use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, StateName, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, NotLeader, Snapshot, StateName, Timer};
 
 /// The number of ticks between two heartbeats.
 const TICKS_PER_HEARTBEAT: u64 = 5;
 
-/// The system raft-io.
+/// The raft-io system.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftIo {
-    /// The number of entries at which a snapshot replaces them; 0 for never.
+    /// Number of entries between snapshots; 0 disables snapshots.
     snapshot_every: usize,
-    /// The largest number of entries in a message.
+    /// Maximum number of entries per message.
     max_batch: usize,
     /// Whether reads use ReadIndex. Otherwise they go through the log.
     read_index: bool,
-    /// How many members the cluster begins with, if it can change them; otherwise 0.
-    members: u8,
+    /// Initial cluster size if membership changes are enabled; otherwise 0.
+    initial_members: u8,
 }
 
 impl System for RaftIo {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        let mut system = Self { snapshot_every: 0, max_batch: 64, read_index: true, members: 0 };
-        for (name, value) in &choice.options {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        let mut system = Self { snapshot_every: 0, max_batch: 64, read_index: true, initial_members: 0 };
+        for (name, value) in &config.options {
             match name.as_str() {
                 "snapshot_every" => system.snapshot_every = *value as usize,
                 "max_batch" => system.max_batch = *value as usize,
                 "read_index" => system.read_index = *value != 0,
-                MEMBERS => system.members = u8::try_from(*value).unwrap_or(u8::MAX),
-                // The crate has no other changes, and asks for pre-votes in any case.
+                MEMBERS_OPTION => system.initial_members = u8::try_from(*value).unwrap_or(u8::MAX),
+                // The crate always uses single-server changes and PreVote.
                 "single_changes" | "pre_vote" => {}
                 _ => return Err(Unsupported(format!("raft-io has no option `{name}`"))),
             }
         }
-        match &choice.bug {
+        match &config.bug {
             Some(bug) => Err(Unsupported(format!("raft-io has no bug `{bug}` to plant"))),
             None => Ok(system),
         }
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let changes = self.members > 0;
-        let founders = if changes { self.members } else { boot.voters };
-        let voters: Vec<u64> = (0..founders).map(|node| theirs(NodeId(node))).collect();
-        let tick = boot.heartbeat / TICKS_PER_HEARTBEAT;
-        let ticks = |time: Nanos| (time / tick) as u32;
-        let config = RaftConfig::new(theirs(boot.node), voters.clone())
-            .with_election_timeout(ticks(boot.election_timeout.0), ticks(boot.election_timeout.1))
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let dynamic_membership = self.initial_members > 0;
+        let initial_voters = if dynamic_membership { self.initial_members } else { start_state.voters };
+        let voters: Vec<u64> = (0..initial_voters).map(|node| to_raft_id(NodeId(node))).collect();
+        let tick_interval = start_state.heartbeat / TICKS_PER_HEARTBEAT;
+        let to_ticks = |time: Nanos| (time / tick_interval) as u32;
+        let config = RaftConfig::new(to_raft_id(start_state.node), voters.clone())
+            .with_election_timeout(
+                to_ticks(start_state.election_timeout.0),
+                to_ticks(start_state.election_timeout.1),
+            )
             .with_heartbeat_interval(TICKS_PER_HEARTBEAT as u32)
             .with_snapshot_threshold(self.snapshot_every)
             .with_max_batch(self.max_batch)
-            .with_seed(boot.luck);
-        if boot.snapshot.last_index > 0 {
-            effects.restore(boot.snapshot);
+            .with_seed(start_state.luck);
+        if start_state.snapshot.last_index > 0 {
+            effects.restore(start_state.snapshot);
         }
-        effects.set_interval_timer(1 + boot.luck % tick);
-        let mut kept = voters.clone();
-        if changes && boot.snapshot.last_index > 0 {
-            kept = ids_in(effects.attached(boot.snapshot.state));
+        effects.set_interval_timer(1 + start_state.luck % tick_interval);
+        let mut snapshot_voters = voters.clone();
+        if dynamic_membership && start_state.snapshot.last_index > 0 {
+            snapshot_voters = decode_ids(effects.attached(start_state.snapshot.state));
         }
-        let stranger = (boot.node.0 >= founders).then_some(voters);
-        let log = log(&boot, &kept);
+        let bootstrap_voters = (start_state.node.0 >= initial_voters).then_some(voters);
+        let log = recover_log(&start_state, &snapshot_voters);
         Server {
-            raft: RaftNode::with_log(config, Disk { log, changes: RefCell::default(), stranger }),
-            tick,
-            applied: boot.snapshot.last_index,
+            raft: RaftNode::with_log(
+                config,
+                RecordingLog { log, pending_changes: RefCell::default(), bootstrap_voters },
+            ),
+            tick_interval,
+            applied: start_state.snapshot.last_index,
             changed_from: None,
             read_index: self.read_index,
-            changes,
-            wanted: None,
+            dynamic_membership,
+            pending_membership: None,
         }
     }
 
     fn abilities(&self) -> &'static [Ability] {
-        if self.members > 0 { &[Ability::Members] } else { &[] }
+        if self.initial_members > 0 { &[Ability::Members] } else { &[] }
     }
 }
 
-/// The members that are attached to the state of a snapshot.
-fn ids_in(bytes: &[u8]) -> Vec<u64> {
+/// Decodes the member IDs attached to a snapshot's state.
+fn decode_ids(bytes: &[u8]) -> Vec<u64> {
     bytes.chunks_exact(8).map(|id| id.iter().rev().fold(0, |id, byte| id << 8 | u64::from(*byte))).collect()
 }
 
-/// The log that a node finds on its disk, for the crate.
-fn log(boot: &StartState<'_>, voters: &[u64]) -> MemoryLog {
-    const NEVER: &str = "a log in memory does not fail";
+/// Rebuilds the crate's in-memory log from the simulated disk.
+fn recover_log(start_state: &StartState<'_>, voters: &[u64]) -> MemoryLog {
+    const INFALLIBLE: &str = "a log in memory does not fail";
     let mut log = MemoryLog::new();
-    let HardState { term, vote } = boot.hard_state;
-    log.set_hard_state(TheirHardState { term, voted_for: vote.map(theirs) }).expect(NEVER);
-    let Snapshot { last_index, last_term, state } = boot.snapshot;
+    let HardState { term, vote } = start_state.hard_state;
+    log.set_hard_state(TheirHardState { term, voted_for: vote.map(to_raft_id) }).expect(INFALLIBLE);
+    let Snapshot { last_index, last_term, state } = start_state.snapshot;
     if last_index > 0 {
         let data = state.0.to_le_bytes().to_vec();
         let snapshot = TheirSnapshot::with_config(last_index, last_term, voters.to_vec(), data);
-        log.apply_snapshot(&snapshot).expect(NEVER);
+        log.apply_snapshot(&snapshot).expect(INFALLIBLE);
     }
-    let entry = |(index, entry): (Index, &Entry)| match entry.command {
-        Some(command) => members::entry(index, entry)
-            .unwrap_or_else(|| LogEntry::new(entry.term, index, command.word().to_le_bytes().to_vec())),
-        None => LogEntry::config(entry.term, index, voters),
+    let to_log_entry = |(index, to_log_entry): (Index, &Entry)| match to_log_entry.command {
+        Some(command) => members::to_config_entry(index, to_log_entry).unwrap_or_else(|| {
+            LogEntry::new(to_log_entry.term, index, command.word().to_le_bytes().to_vec())
+        }),
+        None => LogEntry::config(to_log_entry.term, index, voters),
     };
-    let entries: Vec<LogEntry> = (last_index + 1..).zip(boot.log).map(entry).collect();
-    log.append(&entries).expect(NEVER);
+    let entries: Vec<LogEntry> = (last_index + 1..).zip(start_state.log).map(to_log_entry).collect();
+    log.append(&entries).expect(INFALLIBLE);
     log
 }
 
 /// A change that the crate made to its log.
-enum Change {
+enum LogChange {
     HardState(HardState),
-    /// These entries replace the log from an index on.
+    /// Replaces the log suffix starting at this index with these entries.
     Suffix(Index, Vec<LogEntry>),
-    /// A snapshot, the members in it, and whether the entries after it stay.
+    /// A snapshot, its members, and whether the entries after it are kept.
     Snapshot(Snapshot, Vec<u64>, bool),
     Sync,
 }
 
-/// A log in memory that notes how it changes.
-struct Disk {
+/// An in-memory log that records every change.
+struct RecordingLog {
     log: MemoryLog,
-    changes: RefCell<Vec<Change>>,
-    /// The members that the cluster began with, if this server is not one of them.
-    stranger: Option<Vec<u64>>,
+    pending_changes: RefCell<Vec<LogChange>>,
+    /// The cluster's initial voters. Set only if this node is not one of them.
+    bootstrap_voters: Option<Vec<u64>>,
 }
 
-impl RaftLog for Disk {
+impl RaftLog for RecordingLog {
     fn last_index(&self) -> Index {
         self.log.last_index()
     }
@@ -168,13 +176,13 @@ impl RaftLog for Disk {
     fn append(&mut self, entries: &[LogEntry]) -> raft_io::Result<()> {
         self.log.append(entries)?;
         if let Some(first) = entries.first() {
-            self.changes.get_mut().push(Change::Suffix(first.index, entries.to_vec()));
+            self.pending_changes.get_mut().push(LogChange::Suffix(first.index, entries.to_vec()));
         }
         Ok(())
     }
 
     fn truncate(&mut self, from: Index) -> raft_io::Result<()> {
-        self.changes.get_mut().push(Change::Suffix(from, Vec::new()));
+        self.pending_changes.get_mut().push(LogChange::Suffix(from, Vec::new()));
         self.log.truncate(from)
     }
 
@@ -184,12 +192,14 @@ impl RaftLog for Disk {
 
     fn set_hard_state(&mut self, state: TheirHardState) -> raft_io::Result<()> {
         let TheirHardState { term, voted_for } = state;
-        self.changes.get_mut().push(Change::HardState(HardState { term, vote: voted_for.map(node) }));
+        self.pending_changes
+            .get_mut()
+            .push(LogChange::HardState(HardState { term, vote: voted_for.map(to_sim_id) }));
         self.log.set_hard_state(state)
     }
 
     fn sync(&mut self) -> raft_io::Result<()> {
-        self.changes.get_mut().push(Change::Sync);
+        self.pending_changes.get_mut().push(LogChange::Sync);
         Ok(())
     }
 
@@ -198,16 +208,22 @@ impl RaftLog for Disk {
     }
 
     fn snapshot(&self) -> Option<TheirSnapshot> {
-        let began = || Some(TheirSnapshot::with_config(0, 0, self.stranger.clone()?, Vec::new()));
-        self.log.snapshot().or_else(began)
+        let bootstrap_snapshot =
+            || Some(TheirSnapshot::with_config(0, 0, self.bootstrap_voters.clone()?, Vec::new()));
+        self.log.snapshot().or_else(bootstrap_snapshot)
     }
 
     fn apply_snapshot(&mut self, snapshot: &TheirSnapshot) -> raft_io::Result<()> {
         if snapshot.index > self.log.snapshot_index() {
-            let stays = self.log.term_at(snapshot.index) == Some(snapshot.term);
-            let (last_index, last_term, state) = (snapshot.index, snapshot.term, name(&snapshot.data));
-            let ours = Snapshot { last_index, last_term, state };
-            self.changes.get_mut().push(Change::Snapshot(ours, snapshot.config.clone(), stays));
+            let keeps_suffix = self.log.term_at(snapshot.index) == Some(snapshot.term);
+            let (last_index, last_term, state) =
+                (snapshot.index, snapshot.term, decode_state_name(&snapshot.data));
+            let sim_snapshot = Snapshot { last_index, last_term, state };
+            self.pending_changes.get_mut().push(LogChange::Snapshot(
+                sim_snapshot,
+                snapshot.config.clone(),
+                keeps_suffix,
+            ));
         }
         self.log.apply_snapshot(snapshot)
     }
@@ -215,16 +231,16 @@ impl RaftLog for Disk {
 
 /// A raft-io node.
 pub struct Server {
-    raft: RaftNode<Disk>,
-    tick: Nanos,
-    /// The last index that the state machine has. The crate counts ahead of the actions that are still to be done.
+    raft: RaftNode<RecordingLog>,
+    tick_interval: Nanos,
+    /// The last index applied to the state machine. The crate's own count includes pending actions.
     applied: Index,
     changed_from: Option<Index>,
     read_index: bool,
-    /// Whether the members of the cluster can change.
-    changes: bool,
-    /// The members that an administrator waits for.
-    wanted: Option<Membership>,
+    /// Whether membership changes are enabled.
+    dynamic_membership: bool,
+    /// The target of the membership change in progress.
+    pending_membership: Option<Membership>,
 }
 
 impl fmt::Debug for Server {
@@ -233,7 +249,7 @@ impl fmt::Debug for Server {
     }
 }
 
-/// A message of raft-io. `None` only in memory that is not in use.
+/// A raft-io message. `None` is only a placeholder for unused message slots.
 pub type Wire = Option<Message>;
 
 impl Replica for Server {
@@ -242,27 +258,27 @@ impl Replica for Server {
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         match event {
             Event::Timer(Timer::Interval) => {
-                effects.set_interval_timer(self.tick);
+                effects.set_interval_timer(self.tick_interval);
                 self.step(TheirEvent::Tick, effects);
             }
-            // A scenario lets the election timer run out. The crate has none to set, so it gets ticks until it acts. A node
-            // that does not vote never does.
+            // A scenario forces an election timeout. The crate has no timer to expire, so tick it until
+            // it emits an action. Non-voters are skipped because they never would.
             Event::Timer(Timer::Election) => {
-                let votes = self.raft.members().contains(&self.raft.id());
-                while votes && !self.raft.is_leader() && !self.step(TheirEvent::Tick, effects) {}
+                let is_voter = self.raft.members().contains(&self.raft.id());
+                while is_voter && !self.raft.is_leader() && !self.step(TheirEvent::Tick, effects) {}
             }
             Event::Message { message: Some(message), .. } => {
                 self.step(TheirEvent::Message(message.clone()), effects);
             }
             Event::Request { command, read_only } => {
-                let asked = match read_only && self.read_index {
+                let request = match read_only && self.read_index {
                     true => TheirEvent::Read { id: command.word() },
                     false => TheirEvent::Propose(command.word().to_le_bytes().to_vec()),
                 };
-                match self.raft.step(asked) {
-                    Ok(actions) => _ = self.carry_out(actions, effects),
+                match self.raft.step(request) {
+                    Ok(actions) => _ = self.process_actions(actions, effects),
                     Err(raft_io::Error::NotLeader { leader }) => {
-                        effects.refuse(command, NotLeader { hint: leader.map(node) });
+                        effects.refuse(command, NotLeader { hint: leader.map(to_sim_id) });
                     }
                     Err(error) => panic!("raft-io failed a request: {error}"),
                 }
@@ -270,11 +286,11 @@ impl Replica for Server {
             Event::DiskFailed => effects.halt(),
             Event::Message { message: None, .. } | Event::Durable(_) => {}
         }
-        self.tell_members(effects);
+        self.report_membership_change(effects);
     }
 
-    fn change_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        self.want(wanted, effects);
+    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        self.propose_membership(target, effects);
     }
 
     fn called(message: &Wire) -> Option<&'static str> {
@@ -296,40 +312,40 @@ impl Replica for Server {
 
     fn describe(message: &Wire) -> MessageInfo {
         let Some(message) = message else { return MessageInfo::default() };
-        let brief = MessageInfo { term: message.term(), ..MessageInfo::default() };
+        let base = MessageInfo { term: message.term(), ..MessageInfo::default() };
         match message {
-            Message::RequestVote(_) => MessageInfo { kind: Kind::RequestVote, ..brief },
+            Message::RequestVote(_) => MessageInfo { kind: Kind::RequestVote, ..base },
             Message::RequestVoteReply(reply) => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.vote_granted), ..brief }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.vote_granted), ..base }
             }
-            Message::AppendEntries(call) => MessageInfo {
+            Message::AppendEntries(request) => MessageInfo {
                 kind: Kind::AppendEntries,
-                commit_index: Some(call.leader_commit),
-                prev_log_index: call.prev_log_index,
-                entries: call.entries.len() as u32,
-                ..brief
+                commit_index: Some(request.leader_commit),
+                prev_log_index: request.prev_log_index,
+                entries: request.entries.len() as u32,
+                ..base
             },
-            Message::AppendEntriesReply(reply) => acknowledgement(brief, reply.success, reply.match_index),
-            Message::InstallSnapshot(call) => {
-                MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: call.snapshot.index, ..brief }
+            Message::AppendEntriesReply(reply) => append_reply_info(base, reply.success, reply.match_index),
+            Message::InstallSnapshot(request) => {
+                MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: request.snapshot.index, ..base }
             }
             Message::InstallSnapshotReply(reply) => {
-                acknowledgement(brief, reply.last_index > 0, reply.last_index)
+                append_reply_info(base, reply.last_index > 0, reply.last_index)
             }
-            // The term that the sender would have if it stood for election. It has not adopted it.
-            Message::PreVote(call) => MessageInfo { term: call.term - 1, ..brief },
+            // A PreVote carries the sender's next term, which it has not entered yet.
+            Message::PreVote(request) => MessageInfo { term: request.term - 1, ..base },
             Message::PreVoteReply(_)
             | Message::TimeoutNow(_)
             | Message::ReadProbe(_)
             | Message::ReadProbeReply(_)
-            | _ => brief,
+            | _ => base,
         }
     }
 }
 
-fn acknowledgement(brief: MessageInfo, granted: bool, index: Index) -> MessageInfo {
+fn append_reply_info(base: MessageInfo, granted: bool, index: Index) -> MessageInfo {
     let acknowledged = granted.then_some(index);
-    MessageInfo { kind: Kind::AppendEntriesReply, granted: Some(granted), acknowledged, ..brief }
+    MessageInfo { kind: Kind::AppendEntriesReply, granted: Some(granted), acknowledged, ..base }
 }
 
 impl Observe for Server {
@@ -350,7 +366,7 @@ impl Observe for Server {
     }
 
     fn entry(&self, index: Index) -> Entry {
-        self.ours(&self.raft.log().entry(index).expect("the entry is in the log"))
+        self.to_sim_entry(&self.raft.log().entry(index).expect("the entry is in the log"))
     }
 
     fn snapshot(&self) -> (Index, Term) {
@@ -363,115 +379,119 @@ impl Observe for Server {
     }
 
     fn membership(&self) -> Option<Membership> {
-        self.changes.then(|| self.members())
+        self.dynamic_membership.then(|| self.members())
     }
 }
 
 impl Server {
-    /// Lets the crate handle an event. Returns true if it asks for any action.
+    /// Passes an event to the crate. Returns true if it produced any action.
     fn step(&mut self, event: TheirEvent, effects: &mut Effects<'_, Self>) -> bool {
         let actions = self.raft.step(event).expect("only requests fail");
-        self.carry_out(actions, effects)
+        self.process_actions(actions, effects)
     }
 
-    fn carry_out(&mut self, actions: Vec<Action>, effects: &mut Effects<'_, Self>) -> bool {
+    fn process_actions(&mut self, actions: Vec<Action>, effects: &mut Effects<'_, Self>) -> bool {
         self.persist(effects);
-        let any = !actions.is_empty();
+        let has_actions = !actions.is_empty();
         for action in actions {
             match action {
-                Action::Send { to, message } => effects.send(node(to), &Some(message)),
+                Action::Send { to, message } => effects.send(to_sim_id(to), &Some(message)),
                 Action::Apply { index, term, command } => {
-                    self.apply_members(index - 1, effects);
-                    let command = self::command(&command);
+                    self.apply_config_entries(index - 1, effects);
+                    let command = decode_command(&command);
                     effects.apply(index, command);
                     self.applied = index;
-                    let mine = self.raft.is_leader() && term == self.raft.term();
-                    if let Some(command) = command.filter(|_| mine) {
+                    let should_reply = self.raft.is_leader() && term == self.raft.term();
+                    if let Some(command) = command.filter(|_| should_reply) {
                         effects.reply(command, index);
                     }
                 }
                 Action::Snapshot { index, .. } => {
-                    self.apply_members(index, effects);
+                    self.apply_config_entries(index, effects);
                     let data = effects.capture().0.to_le_bytes().to_vec();
                     self.step(TheirEvent::Snapshot { index, data }, effects);
                 }
                 Action::RestoreSnapshot { index, term, data } => {
-                    effects.restore(Snapshot { last_index: index, last_term: term, state: name(&data) });
+                    effects.restore(Snapshot {
+                        last_index: index,
+                        last_term: term,
+                        state: decode_state_name(&data),
+                    });
                     self.applied = index;
                 }
                 Action::ReadReady { id, index } => {
-                    self.apply_members(index, effects);
+                    self.apply_config_entries(index, effects);
                     effects.answer(Command::from_word(id).expect("it was a command's"));
                 }
                 Action::MembershipChanged { .. } | _ => {}
             }
         }
-        self.apply_members(self.raft.last_applied(), effects);
-        any
+        self.apply_config_entries(self.raft.last_applied(), effects);
+        has_actions
     }
 
-    /// Applies the entries up to an index that contain members. The crate has no action for them.
-    fn apply_members(&mut self, index: Index, effects: &mut Effects<'_, Self>) {
+    /// Applies the configuration entries up to `index`, for which the crate emits no action.
+    fn apply_config_entries(&mut self, index: Index, effects: &mut Effects<'_, Self>) {
         while self.applied < index {
             self.applied += 1;
             effects.apply(self.applied, None);
         }
     }
 
-    /// Does to the world's disk what the crate did to its log.
+    /// Replays the crate's log changes onto the simulated disk.
     fn persist(&mut self, effects: &mut Effects<'_, Self>) {
-        for change in self.raft.log().changes.take() {
+        for change in self.raft.log().pending_changes.take() {
             match change {
-                Change::HardState(state) => effects.write(Some(state), None),
-                Change::Suffix(from, entries) => {
-                    let entries: Vec<Entry> = entries.iter().map(|entry| self.ours(entry)).collect();
-                    self.changed(from);
+                LogChange::HardState(state) => effects.write(Some(state), None),
+                LogChange::Suffix(from, entries) => {
+                    let entries: Vec<Entry> = entries.iter().map(|entry| self.to_sim_entry(entry)).collect();
+                    self.mark_changed(from);
                     effects.write(None, Some((from, &entries)));
                 }
-                Change::Snapshot(snapshot, members, stays) => {
+                LogChange::Snapshot(snapshot, members, keeps_suffix) => {
                     let next = snapshot.last_index + 1;
-                    if self.changes {
+                    if self.dynamic_membership {
                         let bytes: Vec<u8> = members.iter().flat_map(|id| id.to_le_bytes()).collect();
                         effects.attach(snapshot.state, &bytes);
                     }
-                    if !stays {
-                        self.changed(next);
+                    if !keeps_suffix {
+                        self.mark_changed(next);
                     }
-                    effects.write_snapshot(None, snapshot, (!stays).then_some((next, &[][..])));
+                    effects.write_snapshot(None, snapshot, (!keeps_suffix).then_some((next, &[][..])));
                 }
-                Change::Sync => effects.sync(),
+                LogChange::Sync => effects.sync(),
             }
         }
     }
 
-    /// An entry as the world's disk holds it.
-    fn ours(&self, entry: &LogEntry) -> Entry {
+    /// Converts an entry to the form stored on the simulated disk.
+    fn to_sim_entry(&self, entry: &LogEntry) -> Entry {
         let command = match entry.members() {
-            None => command(&entry.command),
-            Some(_) => members::command_in(entry).filter(|_| self.changes),
+            None => decode_command(&entry.command),
+            Some(_) => members::membership_command(entry).filter(|_| self.dynamic_membership),
         };
         Entry { term: entry.term, command }
     }
 
-    fn changed(&mut self, from: Index) {
+    fn mark_changed(&mut self, from: Index) {
         self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
     }
 }
 
-/// The crate counts nodes from 1.
-fn theirs(node: NodeId) -> u64 {
+/// Converts a node ID to the crate's numbering, which starts at 1.
+fn to_raft_id(node: NodeId) -> u64 {
     u64::from(node.0) + 1
 }
 
-fn node(id: u64) -> NodeId {
+fn to_sim_id(id: u64) -> NodeId {
     NodeId(id as u8 - 1)
 }
 
-fn command(data: &[u8]) -> Option<Command> {
+fn decode_command(data: &[u8]) -> Option<Command> {
     Command::from_word(u64::from_le_bytes(data.try_into().ok()?))
 }
 
-/// The name of a state, as the data of a snapshot.
-fn name(data: &[u8]) -> StateName {
+/// Decodes a snapshot's data, which is the name of a captured state.
+fn decode_state_name(data: &[u8]) -> StateName {
     StateName(u64::from_le_bytes(data.try_into().expect("a snapshot contains a name")))
 }

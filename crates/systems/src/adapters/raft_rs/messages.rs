@@ -1,46 +1,46 @@
-//! What the crate's messages say, in the words of the checks.
+//! Summarizes raft-rs messages for the checkers, and sends them.
 
 use crate::adapters::raft_rs::Server;
-use crate::adapters::raft_rs::translate::ours;
+use crate::adapters::raft_rs::translate::to_sim_id;
 use raft::eraftpb::{Message, MessageType};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::Term;
 use whitewater_sim::effects::Effects;
 
-/// The content of a message, for the checks.
+/// Summarizes a message for the checkers.
 pub(super) fn describe(message: &Message) -> MessageInfo {
     let kind = kind(message.msg_type).unwrap_or(Kind::Other);
-    let brief = MessageInfo { kind, term: term(message), ..MessageInfo::default() };
-    match brief.kind {
+    let base = MessageInfo { kind, term: sender_term(message), ..MessageInfo::default() };
+    match base.kind {
         Kind::Other if message.msg_type == MessageType::MsgRequestPreVoteResponse => {
-            MessageInfo { granted: Some(!message.reject), ..brief }
+            MessageInfo { granted: Some(!message.reject), ..base }
         }
-        Kind::RequestVote | Kind::Other | Kind::Named(_) => brief,
+        Kind::RequestVote | Kind::Other | Kind::Named(_) => base,
         Kind::InstallSnapshot => {
-            MessageInfo { prev_log_index: message.get_snapshot().get_metadata().index, ..brief }
+            MessageInfo { prev_log_index: message.get_snapshot().get_metadata().index, ..base }
         }
-        Kind::RequestVoteReply => MessageInfo { granted: Some(!message.reject), ..brief },
+        Kind::RequestVoteReply => MessageInfo { granted: Some(!message.reject), ..base },
         Kind::AppendEntries => MessageInfo {
             commit_index: Some(message.commit),
             prev_log_index: message.index,
             entries: message.entries.len() as u32,
-            ..brief
+            ..base
         },
-        Kind::AppendEntriesReply if message.msg_type == MessageType::MsgHeartbeatResponse => brief,
+        Kind::AppendEntriesReply if message.msg_type == MessageType::MsgHeartbeatResponse => base,
         Kind::AppendEntriesReply if message.reject => {
-            MessageInfo { granted: Some(false), prev_log_index: message.index, ..brief }
+            MessageInfo { granted: Some(false), prev_log_index: message.index, ..base }
         }
         Kind::AppendEntriesReply => {
-            MessageInfo { granted: Some(true), acknowledged: Some(message.index), ..brief }
+            MessageInfo { granted: Some(true), acknowledged: Some(message.index), ..base }
         }
     }
 }
 
-/// The name of a message in the paper, or as an error the crate's own name for it. The crate has a separate type for
-/// heartbeats.
-pub(super) fn kind(message: MessageType) -> Result<Kind, &'static str> {
+/// Maps a message type to the paper's RPC, or returns the crate's own name as `Err` if there is none.
+/// The crate's separate heartbeat messages map to AppendEntries.
+pub(super) fn kind(message_type: MessageType) -> Result<Kind, &'static str> {
     use MessageType as M;
-    match message {
+    match message_type {
         M::MsgRequestVote => Ok(Kind::RequestVote),
         M::MsgRequestVoteResponse => Ok(Kind::RequestVoteReply),
         M::MsgAppend | M::MsgHeartbeat => Ok(Kind::AppendEntries),
@@ -61,9 +61,9 @@ pub(super) fn kind(message: MessageType) -> Result<Kind, &'static str> {
     }
 }
 
-/// The term of the sender. The crate puts the next term into a request for a pre-vote, and into a reply that grants it; the
-/// term of the voter is not in such a reply.
-fn term(message: &Message) -> Term {
+/// The sender's current term. PreVote requests and granted PreVote replies carry the next term
+/// instead. Such a reply does not reveal the voter's term, so it is reported as 0.
+fn sender_term(message: &Message) -> Term {
     match (message.msg_type, message.reject) {
         (MessageType::MsgRequestPreVote, _) => message.term.saturating_sub(1),
         (MessageType::MsgRequestPreVoteResponse, false) => 0,
@@ -71,9 +71,9 @@ fn term(message: &Message) -> Term {
     }
 }
 
-/// Sends messages to the nodes that they name.
+/// Sends each message to its recipient.
 pub(super) fn send(messages: &[Message], effects: &mut Effects<'_, Server>) {
     for message in messages {
-        effects.send(ours(message.to).expect("raft-rs sent a message without a recipient"), message);
+        effects.send(to_sim_id(message.to).expect("raft-rs sent a message without a recipient"), message);
     }
 }

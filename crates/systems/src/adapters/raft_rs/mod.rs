@@ -1,25 +1,27 @@
-//! Adapter for the crate raft (raft-rs, TiKV's), which takes ticks and returns a `Ready`.
+//! Adapter for TiKV's `raft` crate (raft-rs), which is driven by ticks and returns a `Ready`.
 //!
-//! The interval timer is the tick, a fifth of a heartbeat. Each node starts with its own phase. The adapter handles a
-//! `Ready` in the order that the crate prescribes: it sends the messages that need not wait, applies the committed
-//! entries, writes and syncs the hard state and the entries, and then sends the messages that waited for the disk. It
-//! does not write the commit index of the hard state: Raft does not need it (figure 2), and a restarted node learns it
-//! again. With `members` it does, so that a restarted node does not return to an older configuration.
+//! The interval timer drives the tick, five times per heartbeat interval, with a different phase on
+//! each node. The adapter handles a `Ready` in the order that the crate prescribes: send the
+//! immediate messages, apply committed entries, write and fsync the hard state and entries, then send
+//! the messages that depend on them. The commit index is not persisted, because Raft does not need it
+//! (figure 2) and a restarted node learns it again. With the `members` option it is persisted, so
+//! that a restarted node does not revert to an older configuration.
 //!
-//! When enough entries are applied, the adapter writes the state as a snapshot and removes the entries that the
-//! snapshot covers. A snapshot that is sent contains only the name of the state. After a leader has sent a snapshot to
-//! a follower, it sends nothing else to this follower until the outcome is reported. So every few heartbeats the
-//! adapter reports that the snapshot was lost, as an application does after a timeout.
+//! Once enough entries are applied, the adapter writes a snapshot and compacts the log. A snapshot
+//! message contains only the name of the captured state. After sending a snapshot, a leader pauses
+//! replication to that follower until the outcome is reported. So every few heartbeats the adapter
+//! reports pending snapshots as failed, as an application would after a timeout.
 //!
-//! The module `store` implements the storage trait that the crate reads, `messages` says what messages mean, and `members`
-//! changes the members of the cluster. `requests` handles clients and transfers, and `translate` converts types.
+//! `store` implements the crate's storage trait, `messages` summarizes messages, `members` handles
+//! membership changes, `requests` handles clients and leadership transfers, and `translate` converts
+//! types.
 //!
-//! The crate draws its election timeouts from the random numbers of the thread, which a seed does not control. So after
-//! every call, the adapter sets the timeout to a draw that depends on the seed, the node, the term and the role. The
-//! only way to do this is a hidden method for the crate's own tests. The adapter cannot wait for a change of the
-//! timeout, because a new draw may equal the old one.
+//! The crate draws election timeouts from the thread's RNG, which cannot be seeded. So after every
+//! call the adapter overwrites the timeout with a value derived from the seed, node, term and role,
+//! using a hidden method meant for the crate's own tests. It cannot do this only when the timeout
+//! changes, because a new draw may equal the old one.
 //!
-//! A panic of the crate is a finding.
+//! A panic in the crate fails the run.
 
 mod members;
 mod messages;
@@ -27,104 +29,107 @@ mod requests;
 mod store;
 mod translate;
 
-use crate::adapters::raft_rs::members::{members_after, shown};
+use crate::adapters::raft_rs::members::{members_after, to_membership};
 use crate::adapters::raft_rs::messages::send;
-use crate::adapters::raft_rs::store::{Store, received};
-use crate::adapters::raft_rs::translate::{command, confirmed, is_change, ours, theirs};
+use crate::adapters::raft_rs::store::{Store, to_sim_snapshot};
+use crate::adapters::raft_rs::translate::{
+    confirmed_read, entry_command, is_conf_change, to_raft_id, to_sim_id,
+};
 use raft::eraftpb::{Entry as TheirEntry, Message};
 use raft::{Config, ProgressState, RawNode, Ready, SnapshotStatus, StateRole};
 use std::fmt;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::chance::{between, mix};
-use whitewater_scenario::plan::{MEMBERS, SystemConfig};
+use whitewater_scenario::draws::{between, mix};
+use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
+use whitewater_sim::contract_types::{HardState, Snapshot, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
-use whitewater_sim::words::{HardState, Snapshot, Timer};
 
 /// The number of ticks between two heartbeats.
 const TICKS_PER_HEARTBEAT: u64 = 5;
 
-/// The largest size of the entries in one message, in bytes: about a hundred entries.
+/// Maximum size of the entries in one message, in bytes: about a hundred entries.
 const BYTES_PER_APPEND: u64 = 2_048;
 
-/// The number of applied entries in the log at which a snapshot replaces them, unless the scenario sets another one.
+/// Default number of applied entries between snapshots.
 const SNAPSHOT_EVERY: u64 = 10_000;
 
-/// The number of ticks between two reports that unanswered snapshots were lost.
-const PATIENCE: u64 = 4 * TICKS_PER_HEARTBEAT;
+/// Interval, in ticks, at which unanswered snapshots are reported as failed.
+const SNAPSHOT_TIMEOUT_TICKS: u64 = 4 * TICKS_PER_HEARTBEAT;
 
-/// The system raft-rs, with its options.
+/// The raft-rs system and its options.
 ///
-/// `snapshot_every` is the number of applied entries between snapshots, 0 for no snapshots.
+/// `snapshot_every` is the number of applied entries between snapshots; 0 disables them.
 ///
-/// `progress` is 1 if the checks observe what a leader knows about its peers, otherwise 0. After a late rejection, a
-/// leader of raft 0.7 that probes again may lower nextIndex to matchIndex or below (issue 555 of raft-rs). This costs
-/// messages but loses no entry. It violates figure 2, and most runs that reorder messages find it. Set `progress` to 0
-/// if a run is about something else.
+/// `progress` is 1 to expose the leader's matchIndex and nextIndex to the checkers, 0 to hide them.
+/// After a delayed rejection, a raft 0.7 leader that probes again may lower nextIndex to matchIndex
+/// or below (raft-rs issue 555). This costs messages but loses no entries. It violates figure 2, and
+/// most runs that reorder messages detect it. Set `progress` to 0 to test other behavior.
 ///
-/// `pre_vote` and `check_quorum` switch on the settings of the same names. With `read_index`, reads do not go through the
-/// log. With `follower_reads` as well, followers and learners serve them too.
+/// `pre_vote` and `check_quorum` enable the crate's settings of the same names. With `read_index`,
+/// reads bypass the log. With `follower_reads` as well, followers and learners also serve reads.
 ///
-/// `step_down` is 1 by default: the adapter makes a removed or demoted leader a follower. The crate does not.
+/// `step_down` defaults to 1: the adapter makes a removed or demoted leader step down, which the
+/// crate does not do itself.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftRs {
-    own_timeouts: bool,
-    tells_progress: bool,
+    native_timeouts: bool,
+    exposes_progress: bool,
     snapshot_every: u64,
     pre_vote: bool,
     check_quorum: bool,
     read_index: bool,
     follower_reads: bool,
-    /// How many members the cluster begins with, if it can change them; otherwise 0.
-    members: u8,
-    /// Whether a change of one voter takes one entry, without a joint configuration.
+    /// Initial cluster size if membership changes are enabled; otherwise 0.
+    initial_members: u8,
+    /// Whether a single-voter change uses one entry instead of joint consensus.
     single_changes: bool,
-    steps_down: bool,
+    steps_down_on_removal: bool,
 }
 
 impl RaftRs {
-    /// The crate with its own random timeouts. Its runs cannot be repeated.
+    /// Lets the crate draw its own election timeouts. Such runs are not reproducible.
     #[must_use]
     pub fn with_own_timeouts(self) -> Self {
-        Self { own_timeouts: true, ..self }
+        Self { native_timeouts: true, ..self }
     }
 }
 
 impl System for RaftRs {
     type Replica = Server;
 
-    fn configure(choice: &SystemConfig) -> Result<Self, Unsupported> {
-        if let Some(bug) = &choice.bug {
+    fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
+        if let Some(bug) = &config.bug {
             return Err(Unsupported(format!("raft-rs has no bug `{bug}` to plant")));
         }
         let mut system = Self {
-            own_timeouts: false,
-            tells_progress: true,
+            native_timeouts: false,
+            exposes_progress: true,
             snapshot_every: SNAPSHOT_EVERY,
             pre_vote: false,
             check_quorum: false,
             read_index: false,
             follower_reads: false,
-            members: 0,
+            initial_members: 0,
             single_changes: false,
-            steps_down: true,
+            steps_down_on_removal: true,
         };
-        for (name, &value) in &choice.options {
-            let switch = match name.as_str() {
+        for (name, &value) in &config.options {
+            let flag = match name.as_str() {
                 "snapshot_every" => {
                     system.snapshot_every = if value == 0 { u64::MAX } else { value };
                     continue;
                 }
-                MEMBERS => {
-                    system.members = u8::try_from(value).unwrap_or(u8::MAX);
+                MEMBERS_OPTION => {
+                    system.initial_members = u8::try_from(value).unwrap_or(u8::MAX);
                     continue;
                 }
                 "single_changes" => &mut system.single_changes,
-                "step_down" => &mut system.steps_down,
+                "step_down" => &mut system.steps_down_on_removal,
                 "follower_reads" => &mut system.follower_reads,
-                "progress" => &mut system.tells_progress,
+                "progress" => &mut system.exposes_progress,
                 "pre_vote" => &mut system.pre_vote,
                 "check_quorum" => &mut system.check_quorum,
                 "read_index" => &mut system.read_index,
@@ -139,83 +144,88 @@ impl System for RaftRs {
             if value > 1 {
                 return Err(Unsupported(format!("{name} is {value}; it must be 0 or 1")));
             }
-            *switch = value == 1;
+            *flag = value == 1;
         }
-        // A removed node may not know it, and must not disrupt the others.
-        system.check_quorum |= system.members > 0;
+        // A node may not know that it was removed. CheckQuorum keeps it from disrupting the cluster.
+        system.check_quorum |= system.initial_members > 0;
         Ok(system)
     }
 
     fn abilities(&self) -> &'static [Ability] {
-        match self.members {
+        match self.initial_members {
             0 => &[Ability::Snapshots, Ability::Transfer],
             _ => &[Ability::Snapshots, Ability::Transfer, Ability::Members],
         }
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let tick = (boot.heartbeat / TICKS_PER_HEARTBEAT).max(1);
-        let config =
-            Config { pre_vote: self.pre_vote, check_quorum: self.check_quorum, ..config(&boot, tick) };
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+        let tick_interval = (start_state.heartbeat / TICKS_PER_HEARTBEAT).max(1);
+        let config = Config {
+            pre_vote: self.pre_vote,
+            check_quorum: self.check_quorum,
+            ..raft_config(&start_state, tick_interval)
+        };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        // Without a snapshot, `state` may name a state that another node has captured.
-        let kept = Membership::of_bytes(effects.attached(boot.snapshot.state))
-            .filter(|_| boot.snapshot.last_index > 0);
-        let founders = if self.members > 0 { self.members } else { boot.voters };
-        // A node that is not a member begins with those that are, because later entries only hold changes.
-        let members = kept.unwrap_or_else(|| Membership::of_first(founders.into()));
+        // Without a snapshot, `state` may refer to a state captured by another node.
+        let snapshot_members = Membership::from_bytes(effects.attached(start_state.snapshot.state))
+            .filter(|_| start_state.snapshot.last_index > 0);
+        let initial_voters = if self.initial_members > 0 { self.initial_members } else { start_state.voters };
+        // A non-member also starts from the initial membership, because later entries are only deltas.
+        let members = snapshot_members.unwrap_or_else(|| Membership::of_first(initial_voters.into()));
         let committed = effects.kept().try_into().map_or(0, u64::from_le_bytes);
-        let node = RawNode::new(&config, Store::recovered(&boot, members, committed), &logger)
+        let node = RawNode::new(&config, Store::recover(&start_state, members, committed), &logger)
             .expect("raft-rs rejected its configuration or storage");
-        let timeouts = (config.min_election_tick, config.max_election_tick - 1);
-        let timeouts = (!self.own_timeouts).then_some(timeouts);
-        let Self { tells_progress, snapshot_every, read_index, .. } = *self;
-        // The leader counts active peers every `election_tick` ticks. A peer may fall silent right after a count.
-        let leads_unheard = self.check_quorum.then(|| 2 * (config.election_tick as Nanos + 1) * tick);
+        let timeout_range = (config.min_election_tick, config.max_election_tick - 1);
+        let timeout_range = (!self.native_timeouts).then_some(timeout_range);
+        let Self { exposes_progress, snapshot_every, read_index, .. } = *self;
+        // The leader checks for a quorum every `election_tick` ticks, and a peer may go silent right
+        // after a check, so stepping down can take two periods.
+        let step_down_timeout =
+            self.check_quorum.then(|| 2 * (config.election_tick as Nanos + 1) * tick_interval);
         let mut server = Server {
             node,
-            tick,
+            tick_interval,
             ticks: 0,
-            timeouts,
-            luck: boot.luck,
-            tells_progress,
+            timeout_range,
+            seed: start_state.luck,
+            exposes_progress,
             snapshot_every,
             read_index,
             follower_reads: self.follower_reads,
-            reads: Vec::new(),
-            asked: 0,
-            leads_unheard,
+            confirmed_reads: Vec::new(),
+            read_count: 0,
+            step_down_timeout,
             transfer_target: None,
-            changes: self.members > 0,
+            dynamic_membership: self.initial_members > 0,
             single_changes: self.single_changes,
-            steps_down: self.steps_down,
-            wanted: None,
+            steps_down_on_removal: self.steps_down_on_removal,
+            pending_membership: None,
         };
-        if boot.snapshot.last_index > 0 {
-            effects.restore(boot.snapshot);
+        if start_state.snapshot.last_index > 0 {
+            effects.restore(start_state.snapshot);
         }
-        effects.set_interval_timer(between(mix(boot.luck, PHASE), 1, tick));
-        server.carry_out(effects);
+        effects.set_interval_timer(between(mix(start_state.luck, TICK_PHASE_KEY), 1, tick_interval));
+        server.process_ready(effects);
         server
     }
 }
 
-/// The address of the random draw for a node's first tick. No term gets this large.
-const PHASE: u64 = u64::MAX;
+/// The RNG key for the phase of a node's first tick. It is too large to collide with a term.
+const TICK_PHASE_KEY: u64 = u64::MAX;
 
-/// The settings of the crate. A timeout of n ticks runs out between n - 1 and n ticks after it was set.
-fn config(boot: &StartState<'_>, tick: Nanos) -> Config {
+/// Builds the crate's configuration. A timeout of n ticks expires n - 1 to n ticks after it is set.
+fn raft_config(start_state: &StartState<'_>, tick_interval: Nanos) -> Config {
     let heartbeat_tick = TICKS_PER_HEARTBEAT as usize;
-    let (shortest, longest) = boot.election_timeout;
-    let election_tick = (shortest.div_ceil(tick) as usize + 1).max(heartbeat_tick + 1);
+    let (min_timeout, max_timeout) = start_state.election_timeout;
+    let election_tick = (min_timeout.div_ceil(tick_interval) as usize + 1).max(heartbeat_tick + 1);
     Config {
-        id: theirs(boot.node),
+        id: to_raft_id(start_state.node),
         election_tick,
         heartbeat_tick,
         min_election_tick: election_tick,
-        max_election_tick: ((longest / tick) as usize + 1).max(election_tick + 1),
+        max_election_tick: ((max_timeout / tick_interval) as usize + 1).max(election_tick + 1),
         max_size_per_msg: BYTES_PER_APPEND,
-        applied: boot.snapshot.last_index,
+        applied: start_state.snapshot.last_index,
         ..Config::default()
     }
 }
@@ -223,31 +233,31 @@ fn config(boot: &StartState<'_>, tick: Nanos) -> Config {
 /// A raft-rs node with its store.
 pub struct Server {
     node: RawNode<Store>,
-    tick: Nanos,
+    tick_interval: Nanos,
     /// The number of ticks so far.
     ticks: u64,
-    /// The shortest and the longest election timeout in ticks; `None` if the crate draws its own timeouts.
-    timeouts: Option<(usize, usize)>,
-    luck: u64,
-    tells_progress: bool,
+    /// Min and max election timeout in ticks; `None` if the crate draws its own timeouts.
+    timeout_range: Option<(usize, usize)>,
+    seed: u64,
+    exposes_progress: bool,
     snapshot_every: u64,
     /// Whether reads are answered without a log entry.
     read_index: bool,
     follower_reads: bool,
-    /// The reads that are confirmed and wait for the state machine: its index, and the command.
-    reads: Vec<(Index, Command)>,
-    /// The number of reads that were asked for. It makes each of them unique for the crate, also if a client asks twice:
-    /// otherwise the answer to an old question would confirm the new one.
-    asked: u64,
-    leads_unheard: Option<Nanos>,
-    /// The target of the transfer that an administrator waits for.
+    /// Confirmed reads waiting for the state machine to reach their read index.
+    confirmed_reads: Vec<(Index, Command)>,
+    /// Number of reads requested so far. It makes each ReadIndex context unique even if a client
+    /// retries; otherwise the response to the old request would confirm the new one.
+    read_count: u64,
+    step_down_timeout: Option<Nanos>,
+    /// The target of the leadership transfer in progress.
     transfer_target: Option<NodeId>,
-    /// Whether the members of the cluster can change.
-    changes: bool,
+    /// Whether membership changes are enabled.
+    dynamic_membership: bool,
     single_changes: bool,
-    steps_down: bool,
-    /// The members that an administrator waits for.
-    wanted: Option<Membership>,
+    steps_down_on_removal: bool,
+    /// The target of the membership change in progress.
+    pending_membership: Option<Membership>,
 }
 
 impl fmt::Debug for Server {
@@ -262,24 +272,27 @@ impl Replica for Server {
     fn handle(&mut self, event: Event<'_, Message>, effects: &mut Effects<'_, Self>) {
         match event {
             Event::Timer(Timer::Interval) => {
-                effects.set_interval_timer(self.tick);
+                effects.set_interval_timer(self.tick_interval);
                 self.tick();
             }
-            // The crate leaves it to its user that only members stand for election when they are told to.
+            // The crate leaves it to the application to keep non-voters from starting an election.
             Event::Timer(Timer::Election) if !self.node.raft.promotable() => {}
             Event::Timer(Timer::Election) => {
                 self.node.campaign().expect("raft-rs failed to start an election");
             }
             Event::Message { message, .. } => {
-                let taken = self.node.step(message.clone());
-                // It refuses the replies of nodes that it no longer knows.
-                assert!(taken.is_ok() || self.changes, "raft-rs rejected a message from a peer: {taken:?}");
+                let result = self.node.step(message.clone());
+                // After a membership change, the crate rejects replies from removed nodes.
+                assert!(
+                    result.is_ok() || self.dynamic_membership,
+                    "raft-rs rejected a message from a peer: {result:?}"
+                );
             }
-            Event::Request { command, read_only } => self.request(command, read_only, effects),
+            Event::Request { command, read_only } => self.handle_request(command, read_only, effects),
             Event::Durable(_) => {}
             Event::DiskFailed => return effects.halt(),
         }
-        self.carry_out(effects);
+        self.process_ready(effects);
     }
 
     fn called(message: &Message) -> Option<&'static str> {
@@ -290,8 +303,8 @@ impl Replica for Server {
         messages::describe(message)
     }
 
-    fn change_members(&mut self, wanted: Membership, effects: &mut Effects<'_, Self>) {
-        self.want(wanted, effects);
+    fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
+        self.propose_membership(target, effects);
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
@@ -307,7 +320,7 @@ impl Observe for Server {
     fn look(&self) -> Observation {
         let raft = &self.node.raft;
         let role = match raft.state {
-            // A node that asks for pre-votes has not left its term.
+            // A pre-candidate has not incremented its term yet.
             StateRole::Follower | StateRole::PreCandidate => Role::Follower,
             StateRole::Candidate => Role::Candidate,
             StateRole::Leader => Role::Leader,
@@ -324,11 +337,11 @@ impl Observe for Server {
 
     fn entry(&self, index: Index) -> Entry {
         match self.node.store().entry(index) {
-            Some(entry) if is_change(entry) => {
+            Some(entry) if is_conf_change(entry) => {
                 let members = members_after(entry, self.node.store().members_at(index - 1));
                 Entry { term: entry.term, command: members.to_command() }
             }
-            Some(entry) => Entry { term: entry.term, command: command(entry) },
+            Some(entry) => Entry { term: entry.term, command: entry_command(entry) },
             None => panic!("asked for entry {index}, which is not in the log"),
         }
     }
@@ -344,70 +357,73 @@ impl Observe for Server {
 
     fn progress(&self, peer: NodeId) -> Option<Progress> {
         let raft = &self.node.raft;
-        let tells = self.tells_progress && raft.state == StateRole::Leader;
-        let progress = raft.prs().get(theirs(peer)).filter(|_| tells)?;
+        let is_exposed = self.exposes_progress && raft.state == StateRole::Leader;
+        let progress = raft.prs().get(to_raft_id(peer)).filter(|_| is_exposed)?;
         Some(Progress { match_index: progress.matched, next_index: progress.next_idx })
     }
 
     fn leads_unheard(&self) -> Option<Nanos> {
-        self.leads_unheard
+        self.step_down_timeout
     }
 
     fn membership(&self) -> Option<Membership> {
-        self.changes.then(|| self.members())
+        self.dynamic_membership.then(|| self.members())
     }
 }
 
 impl Server {
-    /// Passes a tick to the crate. Every `PATIENCE` ticks, reports all snapshots as lost whose outcome is still open.
+    /// Ticks the crate. Every `SNAPSHOT_TIMEOUT_TICKS` ticks, reports all pending snapshots as failed.
     fn tick(&mut self) {
         self.node.tick();
         self.ticks += 1;
-        if self.ticks.is_multiple_of(PATIENCE) {
+        if self.ticks.is_multiple_of(SNAPSHOT_TIMEOUT_TICKS) {
             let peers = self.node.raft.prs().iter();
-            let waiting = peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot);
-            let waiting: Vec<u64> = waiting.map(|(&peer, _)| peer).collect();
-            waiting.into_iter().for_each(|peer| self.node.report_snapshot(peer, SnapshotStatus::Failure));
+            let awaiting_snapshot = peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot);
+            let awaiting_snapshot: Vec<u64> = awaiting_snapshot.map(|(&peer, _)| peer).collect();
+            awaiting_snapshot
+                .into_iter()
+                .for_each(|peer| self.node.report_snapshot(peer, SnapshotStatus::Failure));
         }
     }
 
-    /// Carries out everything that the crate asks for after a call.
-    fn carry_out(&mut self, effects: &mut Effects<'_, Self>) {
+    /// Processes every pending `Ready`, then completes reads, compaction and admin requests.
+    fn process_ready(&mut self, effects: &mut Effects<'_, Self>) {
         while self.node.has_ready() {
             let mut ready = self.node.ready();
-            self.reads.extend(ready.take_read_states().into_iter().filter_map(confirmed));
+            self.confirmed_reads.extend(ready.take_read_states().into_iter().filter_map(confirmed_read));
             send(&ready.take_messages(), effects);
             let committed = ready.take_committed_entries();
-            // A change can make the leader step down, which the crate forbids until the `Ready` is advanced.
-            let first_change = committed.iter().position(is_change).unwrap_or(committed.len());
-            let (early, late) = committed.split_at(first_change);
-            self.apply(early, effects);
+            // A membership change can make the leader step down, which the crate forbids until the
+            // `Ready` is advanced.
+            let first_change = committed.iter().position(is_conf_change).unwrap_or(committed.len());
+            let (before_change, from_change) = committed.split_at(first_change);
+            self.apply(before_change, effects);
             self.persist(&mut ready, effects);
             send(&ready.take_persisted_messages(), effects);
-            let mut rest = self.node.advance_append(ready);
-            send(&rest.take_messages(), effects);
-            self.apply(late, effects);
-            self.apply(&rest.take_committed_entries(), effects);
+            let mut light_ready = self.node.advance_append(ready);
+            send(&light_ready.take_messages(), effects);
+            self.apply(from_change, effects);
+            self.apply(&light_ready.take_committed_entries(), effects);
             self.node.advance_apply();
         }
         self.answer_reads(effects);
         self.compact(if self.snapshot_lacks_member() { 1 } else { self.snapshot_every }, effects);
         self.report_transfer(effects);
-        self.tell_members(effects);
-        self.draw_timeout();
+        self.report_membership_change(effects);
+        self.set_seeded_timeout();
     }
 
-    /// Takes a snapshot if there are at least so many applied entries, and removes these entries.
-    fn compact(&mut self, least: u64, effects: &mut Effects<'_, Self>) {
+    /// Takes a snapshot and compacts the log if it contains at least `min_entries` applied entries.
+    fn compact(&mut self, min_entries: u64, effects: &mut Effects<'_, Self>) {
         let last_index = self.node.raft.raft_log.applied;
-        if last_index - self.node.store().snapshot.last_index < least {
+        if last_index - self.node.store().snapshot.last_index < min_entries {
             return;
         }
         let last_term = self.node.store().entry(last_index).map_or(0, |entry| entry.term);
         let snapshot = Snapshot { last_index, last_term, state: effects.capture() };
         effects.write_snapshot(None, snapshot, None);
         self.node.mut_store().compact(snapshot);
-        let members = self.node.store().members_at(last_index).to_bytes().filter(|_| self.changes);
+        let members = self.node.store().members_at(last_index).to_bytes().filter(|_| self.dynamic_membership);
         members.into_iter().for_each(|members| effects.attach(snapshot.state, &members));
     }
 
@@ -415,18 +431,21 @@ impl Server {
         if !ready.must_sync() {
             return;
         }
-        let hard_state = ready.hs().map(|state| HardState { term: state.term, vote: ours(state.vote) });
+        let hard_state = ready.hs().map(|state| HardState { term: state.term, vote: to_sim_id(state.vote) });
         let entries = ready.take_entries();
-        let (first, count) = (entries.first().map(|entry| entry.index), entries.len() as Index);
-        let snapshot = received(ready.snapshot());
+        let (first_index, count) = (entries.first().map(|entry| entry.index), entries.len() as Index);
+        let snapshot = to_sim_snapshot(ready.snapshot());
         if let Some(snapshot) = snapshot {
-            let members = shown(ready.snapshot().get_metadata().get_conf_state());
+            let members = to_membership(ready.snapshot().get_metadata().get_conf_state());
             self.node.mut_store().install(snapshot, members);
         }
         self.node.mut_store().append(entries);
-        let written = first.into_iter().flat_map(|first| first..first + count).map(|index| self.entry(index));
+        let written = first_index
+            .into_iter()
+            .flat_map(|first_index| first_index..first_index + count)
+            .map(|index| self.entry(index));
         let written: Vec<Entry> = written.collect();
-        if self.changes {
+        if self.dynamic_membership {
             // Written atomically with the entries: a log must not hold two changes beyond the commit index.
             effects.keep(&self.node.raft.raft_log.committed.to_le_bytes());
         }
@@ -439,36 +458,36 @@ impl Server {
                 effects.restore(snapshot);
             }
             None => {
-                effects.write(hard_state, first.map(|first| (first, written.as_slice())));
+                effects.write(hard_state, first_index.map(|first_index| (first_index, written.as_slice())));
                 effects.sync();
             }
         }
     }
 
-    /// Applies committed entries. A leader answers the clients of the entries of its own term, because it proposed them
-    /// itself.
+    /// Applies committed entries. A leader replies to clients only for entries of its own term, which
+    /// it proposed itself.
     fn apply(&mut self, entries: &[TheirEntry], effects: &mut Effects<'_, Self>) {
         for entry in entries {
-            if is_change(entry) {
-                self.apply_members(entry);
-                // The crate must not go back to an older configuration when it restarts, so it must not forget that this
-                // one is committed.
+            if is_conf_change(entry) {
+                self.apply_conf_entry(entry);
+                // Persist the commit index, so that the node does not revert to an older
+                // configuration after a restart.
                 effects.keep(&self.node.raft.raft_log.committed.to_le_bytes());
                 effects.sync();
             }
-            let (command, raft) = (command(entry), &self.node.raft);
+            let (command, raft) = (entry_command(entry), &self.node.raft);
             effects.apply(entry.index, command);
-            let mine = raft.state == StateRole::Leader && entry.term == raft.term;
-            if let Some(command) = command.filter(|_| mine) {
+            let should_reply = raft.state == StateRole::Leader && entry.term == raft.term;
+            if let Some(command) = command.filter(|_| should_reply) {
                 effects.reply(command, entry.index);
             }
         }
     }
 
-    fn draw_timeout(&mut self) {
-        let Some((shortest, longest)) = self.timeouts else { return };
+    fn set_seeded_timeout(&mut self) {
+        let Some((min_timeout, max_timeout)) = self.timeout_range else { return };
         let raft = &mut self.node.raft;
-        let draw = mix(self.luck, raft.term << 2 | raft.state as u64);
-        raft.set_randomized_election_timeout(between(draw, shortest as u64, longest as u64) as usize);
+        let draw = mix(self.seed, raft.term << 2 | raft.state as u64);
+        raft.set_randomized_election_timeout(between(draw, min_timeout as u64, max_timeout as u64) as usize);
     }
 }

@@ -1,23 +1,22 @@
-//! The data that the crate reads through its storage trait: a snapshot, the entries after it, and the state at the
-//! start.
+//! The crate's `Storage` implementation: a snapshot, the entries after it, and the initial state.
 //!
-//! Nothing in the store is durable. The adapter writes to the disk of the world, and then updates the store.
+//! The store is not durable. The adapter keeps it in step with its writes to the simulated disk.
 
-use crate::adapters::raft_rs::members::{members_after, state_of};
-use crate::adapters::raft_rs::translate::{data, is_change, theirs};
+use crate::adapters::raft_rs::members::{members_after, to_conf_state};
+use crate::adapters::raft_rs::translate::{encode_command, is_conf_change, to_raft_id};
 use raft::eraftpb::{Entry as TheirEntry, EntryType, HardState as TheirHardState, Snapshot as TheirSnapshot};
 use raft::{GetEntriesContext, INVALID_ID, RaftState, Storage, StorageError};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Entry, Index};
+use whitewater_sim::contract_types::{Snapshot, StateName};
 use whitewater_sim::replica::StartState;
-use whitewater_sim::words::{Snapshot, StateName};
 
 #[derive(Debug)]
 pub(super) struct Store {
-    started_with: RaftState,
+    initial_state: RaftState,
     /// The snapshot that replaced the entries before the start of `log`.
     pub(super) snapshot: Snapshot,
-    /// The members at the end of that snapshot.
+    /// The membership as of the snapshot's last index.
     members: Membership,
     log: Vec<TheirEntry>,
     /// The lowest index that has changed since the last observation.
@@ -25,91 +24,91 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// The store of a node that starts. `members` are those at the end of its snapshot, and `committed` is the last index
-    /// that it knew to be committed.
-    pub(super) fn recovered(boot: &StartState<'_>, members: Membership, committed: Index) -> Self {
+    /// Rebuilds the store at startup. `members` is the membership as of the snapshot, and `committed` is
+    /// the persisted commit index.
+    pub(super) fn recover(start_state: &StartState<'_>, members: Membership, committed: Index) -> Self {
         let hard_state = TheirHardState {
-            term: boot.hard_state.term,
-            vote: boot.hard_state.vote.map_or(INVALID_ID, theirs),
-            commit: committed.max(boot.snapshot.last_index),
+            term: start_state.hard_state.term,
+            vote: start_state.hard_state.vote.map_or(INVALID_ID, to_raft_id),
+            commit: committed.max(start_state.snapshot.last_index),
             ..TheirHardState::default()
         };
-        let entry = |(index, entry): (u64, &Entry)| {
-            let bytes = entry.command.map(data).unwrap_or_default();
-            let mut theirs = TheirEntry { term: entry.term, index, ..TheirEntry::default() };
-            if entry.command.and_then(Membership::of).is_some() {
-                theirs.set_entry_type(EntryType::EntryConfChangeV2);
-                theirs.context = bytes.into();
+        let to_raft_entry = |(index, to_raft_entry): (u64, &Entry)| {
+            let bytes = to_raft_entry.command.map(encode_command).unwrap_or_default();
+            let mut raft_entry = TheirEntry { term: to_raft_entry.term, index, ..TheirEntry::default() };
+            if to_raft_entry.command.and_then(Membership::from_command).is_some() {
+                raft_entry.set_entry_type(EntryType::EntryConfChangeV2);
+                raft_entry.context = bytes.into();
             } else {
-                theirs.data = bytes.into();
+                raft_entry.data = bytes.into();
             }
-            theirs
+            raft_entry
         };
         Self {
-            started_with: RaftState::new(hard_state, state_of(members)),
-            snapshot: boot.snapshot,
+            initial_state: RaftState::new(hard_state, to_conf_state(members)),
+            snapshot: start_state.snapshot,
             members,
-            log: (boot.snapshot.last_index + 1..).zip(boot.log).map(entry).collect(),
+            log: (start_state.snapshot.last_index + 1..).zip(start_state.log).map(to_raft_entry).collect(),
             changed_from: None,
         }
     }
 
     /// The entry at `index`; `None` if the log does not have it.
     pub(super) fn entry(&self, index: Index) -> Option<&TheirEntry> {
-        self.log.get(self.place(index)?)
+        self.log.get(self.offset(index)?)
     }
 
-    /// The members after all entries up to an index.
+    /// The membership after applying all entries up to `index`.
     pub(super) fn members_at(&self, index: Index) -> Membership {
-        let changes =
-            self.log.iter().take_while(|entry| entry.index <= index).filter(|entry| is_change(entry));
-        changes.fold(self.members, |members, entry| members_after(entry, members))
+        let conf_entries =
+            self.log.iter().take_while(|entry| entry.index <= index).filter(|entry| is_conf_change(entry));
+        conf_entries.fold(self.members, |members, entry| members_after(entry, members))
     }
 
-    /// The position in `log` where an entry is or would be. `None` if a snapshot replaced it.
-    fn place(&self, index: Index) -> Option<usize> {
+    /// The offset of `index` in `log`, possibly past its end. `None` if the entry was compacted.
+    fn offset(&self, index: Index) -> Option<usize> {
         Some(index.checked_sub(self.snapshot.last_index + 1)? as usize)
     }
 
-    /// Adds entries that were just written. They replace everything from their first index on.
+    /// Appends entries, replacing the log suffix that starts at their first index.
     pub(super) fn append(&mut self, entries: Vec<TheirEntry>) {
         let Some(from) = entries.first().map(|entry| entry.index) else { return };
-        self.log.truncate(self.place(from).expect("raft-rs rewrote a compacted entry"));
+        self.log.truncate(self.offset(from).expect("raft-rs rewrote a compacted entry"));
         self.log.extend(entries);
-        self.changed(from);
+        self.mark_changed(from);
     }
 
-    /// The snapshot replaces entries that the log holds.
+    /// Discards the log prefix that the snapshot covers.
     pub(super) fn compact(&mut self, snapshot: Snapshot) {
         self.members = self.members_at(snapshot.last_index);
-        let gone = snapshot.last_index - self.snapshot.last_index;
-        self.log.drain(..gone as usize);
+        let compacted = snapshot.last_index - self.snapshot.last_index;
+        self.log.drain(..compacted as usize);
         self.snapshot = snapshot;
     }
 
-    /// The snapshot, with these members at its end, replaces the whole log.
+    /// Replaces the whole log with a snapshot and its membership.
     pub(super) fn install(&mut self, snapshot: Snapshot, members: Membership) {
         self.log.clear();
         self.members = members;
         self.snapshot = snapshot;
-        self.changed(snapshot.last_index + 1);
+        self.mark_changed(snapshot.last_index + 1);
     }
 
-    fn changed(&mut self, from: Index) {
+    fn mark_changed(&mut self, from: Index) {
         self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
     }
 }
 
-/// The snapshot that a leader has sent, as a type of the world; `None` if it sent none.
-pub(super) fn received(snapshot: &TheirSnapshot) -> Option<Snapshot> {
-    let (metadata, name) = (snapshot.get_metadata(), snapshot.data.as_ref().try_into().ok()?);
-    let state = StateName(u64::from_le_bytes(name));
+/// Converts a snapshot received from the leader to the simulator's type; `None` if it is empty.
+pub(super) fn to_sim_snapshot(snapshot: &TheirSnapshot) -> Option<Snapshot> {
+    let (metadata, state_bytes) = (snapshot.get_metadata(), snapshot.data.as_ref().try_into().ok()?);
+    let state = StateName(u64::from_le_bytes(state_bytes));
     Some(Snapshot { last_index: metadata.index, last_term: metadata.term, state })
 }
 
 impl Storage for Store {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        Ok(self.started_with.clone())
+        Ok(self.initial_state.clone())
     }
 
     fn entries(
@@ -121,16 +120,16 @@ impl Storage for Store {
     ) -> raft::Result<Vec<TheirEntry>> {
         let max_size = max_size.into();
         // An entry needs at least four bytes, for its term and its index.
-        let most = max_size.map_or(u64::MAX, |bytes| bytes / 4 + 1).min(high - low);
-        let first = self.place(low).ok_or(StorageError::Compacted)?;
-        let mut entries = self.log[first..first + most as usize].to_vec();
+        let max_entries = max_size.map_or(u64::MAX, |bytes| bytes / 4 + 1).min(high - low);
+        let first = self.offset(low).ok_or(StorageError::Compacted)?;
+        let mut entries = self.log[first..first + max_entries as usize].to_vec();
         raft::util::limit_size(&mut entries, max_size);
         Ok(entries)
     }
 
     fn term(&self, index: Index) -> raft::Result<u64> {
-        match self.place(index) {
-            Some(place) => Ok(self.log.get(place).ok_or(StorageError::Unavailable)?.term),
+        match self.offset(index) {
+            Some(offset) => Ok(self.log.get(offset).ok_or(StorageError::Unavailable)?.term),
             None if index == self.snapshot.last_index => Ok(self.snapshot.last_term),
             None => Err(StorageError::Compacted.into()),
         }
@@ -150,7 +149,7 @@ impl Storage for Store {
             TheirSnapshot { data: state.0.to_le_bytes().to_vec().into(), ..TheirSnapshot::default() };
         let metadata = snapshot.mut_metadata();
         (metadata.index, metadata.term) = (last_index, last_term);
-        metadata.set_conf_state(state_of(self.members));
+        metadata.set_conf_state(to_conf_state(self.members));
         Ok(snapshot)
     }
 }

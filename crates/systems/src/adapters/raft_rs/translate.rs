@@ -1,39 +1,39 @@
-//! Nodes and commands in the words of the crate, and back.
+//! Converts node IDs and commands between the simulator's and the crate's representations.
 
 use raft::ReadState;
 use raft::eraftpb::{Entry, EntryType};
 use whitewater_check::types::{Command, Index, NodeId};
 
-/// A read that a majority has confirmed: the index that must be applied first, and the command.
-pub(super) fn confirmed(state: ReadState) -> Option<(Index, Command)> {
+/// Decodes a read that a quorum has confirmed into its read index and command.
+pub(super) fn confirmed_read(state: ReadState) -> Option<(Index, Command)> {
     let word = state.request_ctx.first_chunk()?;
     Command::from_word(u64::from_le_bytes(*word)).map(|command| (state.index, command))
 }
 
-/// A command as the bytes of an entry.
-pub(super) fn data(command: Command) -> Vec<u8> {
+/// Encodes a command as entry data.
+pub(super) fn encode_command(command: Command) -> Vec<u8> {
     command.word().to_le_bytes().to_vec()
 }
 
-/// The command of an entry; `None` for the empty entry that a new leader writes, and for a change of the members.
-pub(super) fn command(entry: &Entry) -> Option<Command> {
-    if is_change(entry) {
+/// The command of an entry; `None` for a new leader's no-op and for a membership change.
+pub(super) fn entry_command(entry: &Entry) -> Option<Command> {
+    if is_conf_change(entry) {
         return None;
     }
     let bytes = entry.data.as_ref().try_into().ok()?;
     Command::from_word(u64::from_le_bytes(bytes))
 }
 
-/// The crate counts nodes from 1; 0 means no node.
-pub(super) fn theirs(node: NodeId) -> u64 {
+/// Converts a node ID to the crate's numbering, which starts at 1; 0 means no node.
+pub(super) fn to_raft_id(node: NodeId) -> u64 {
     u64::from(node.0) + 1
 }
 
-pub(super) fn ours(node: u64) -> Option<NodeId> {
-    node.checked_sub(1).map(|slot| NodeId(slot as u8))
+pub(super) fn to_sim_id(id: u64) -> Option<NodeId> {
+    id.checked_sub(1).map(|slot| NodeId(slot as u8))
 }
 
-/// Returns true if an entry changes the members.
-pub(super) fn is_change(entry: &Entry) -> bool {
+/// Returns true if the entry is a membership change.
+pub(super) fn is_conf_change(entry: &Entry) -> bool {
     entry.get_entry_type() != EntryType::EntryNormal
 }

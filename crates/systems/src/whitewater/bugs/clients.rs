@@ -1,10 +1,10 @@
-//! Mistakes about clients (§8): what a client is answered, when, and how often a request takes effect.
+//! Client interaction bugs (§8): what a client is told, when, and how often a request takes effect.
 //!
-//! The logs may be correct in spite of such a mistake; only a checker of the clients' answers finds it. The driver
-//! makes all of these mistakes.
+//! The logs may remain correct despite these bugs, so only a check of client results finds them. All
+//! of them are planted in the driver.
 
 use crate::whitewater::Driver;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 
 pub(super) const ANSWERS_BEFORE_COMMIT: Bug = Bug {
@@ -13,8 +13,8 @@ pub(super) const ANSWERS_BEFORE_COMMIT: Bug = Bug {
     section: "§5.3",
     properties: &[Property::AcknowledgedMeansKept, Property::Linearizability, Property::LogOrder],
     seen: &["MartinKalema/horizontal-scaling-convex#100", "otoolep/hraftd#6"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::AnswersBeforeCommit),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::AnswersBeforeCommit),
 };
 
 pub(super) const APPLIES_RETRY_TWICE: Bug = Bug {
@@ -23,18 +23,18 @@ pub(super) const APPLIES_RETRY_TWICE: Bug = Bug {
     section: "§8",
     properties: &[Property::ExactlyOnce, Property::Linearizability],
     seen: &["rabbitmq/ra#145", "rabbitmq/khepri#250"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::AppliesRetriesTwice),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::AppliesRetriesTwice),
 };
 
-pub(super) const FORGETS_SESSIONS_WITH_THE_LEADER: Bug = Bug {
+pub(super) const FORGETS_SESSIONS_ON_LEADER_CHANGE: Bug = Bug {
     name: "forgets-sessions-with-the-leader",
     about: "Client sessions are reset in each term, so a retry under the next leader is applied again.",
     section: "§8",
     properties: &[Property::ExactlyOnce, Property::Linearizability],
     seen: &["CurvineIO/curvine#676"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::ForgetsSessions),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::ForgetsSessions),
 };
 
 pub(super) const READS_FROM_FOLLOWERS: Bug = Bug {
@@ -43,8 +43,8 @@ pub(super) const READS_FROM_FOLLOWERS: Bug = Bug {
     section: "§8",
     properties: &[Property::Linearizability, Property::LogOrder],
     seen: &["databendlabs/openraft#157", "otoolep/hraftd#22"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::ReadsFromFollowers),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::ReadsFromFollowers),
 };
 
 pub(super) const READS_LOCALLY: Bug = Bug {
@@ -53,8 +53,8 @@ pub(super) const READS_LOCALLY: Bug = Bug {
     section: "§8",
     properties: &[Property::Linearizability, Property::LogOrder],
     seen: &["etcd-io/etcd#741", "hashicorp/consul#54", "deventlab/d-engine#381"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::ReadsLocally),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::ReadsLocally),
 };
 
 pub(super) const SESSIONS_EXPIRE_BY_THE_CLOCK: Bug = Bug {
@@ -63,16 +63,16 @@ pub(super) const SESSIONS_EXPIRE_BY_THE_CLOCK: Bug = Bug {
     section: "thesis §6.3",
     properties: &[Property::ExactlyOnce, Property::StateMachineSafety, Property::Linearizability],
     seen: &[],
-    hunted_in: Hunt::Disorder,
-    plant: Plant::Driver(Driver::ExpiresSessions),
+    hunted_in: BugCampaign::Disorder,
+    plant: BugInjection::Driver(Driver::ExpiresSessions),
 };
 
-pub(super) const TRUSTS_ITS_LEASE: Bug = Bug {
+pub(super) const TRUSTS_OVERLONG_LEASE: Bug = Bug {
     name: "trusts-its-lease",
     about: "A leader serves reads on a lease of ten heartbeat intervals, longer than an election takes.",
     section: "thesis §6.4.1",
     properties: &[Property::Linearizability, Property::LogOrder],
     seen: &["sofastack/sofa-jraft#34"],
-    hunted_in: Hunt::Default,
-    plant: Plant::Driver(Driver::TrustsItsLease),
+    hunted_in: BugCampaign::Default,
+    plant: BugInjection::Driver(Driver::TrustsItsLease),
 };

@@ -1,7 +1,8 @@
-//! Bugs that need several features at once, or one kind of message delayed. `campaign/combined` finds them.
+//! Bugs that need several features at once, or delays of one message type. The `campaign/combined`
+//! scenario finds them.
 
-use crate::whitewater::bugs::reads::STALE;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::reads::STALE_READ_PROPERTIES;
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
 use whitewater_raft::rules::{FeatureRules, leaves_joint};
@@ -10,10 +11,10 @@ use whitewater_raft::types::Role;
 /// The name of the campaign.
 pub(super) const CAMPAIGN: &str = "combined";
 
-/// A [`Bug`] that may also replace one of the [`FeatureRules`], which [`Plant`] cannot express.
+/// A [`Bug`] that may also replace one of the [`FeatureRules`], which [`BugInjection`] cannot express.
 pub(super) struct CombinedBug {
     pub(super) bug: Bug,
-    pub(super) replace: fn(&mut FeatureRules<Command>),
+    pub(super) replace_feature_rule: fn(&mut FeatureRules<Command>),
 }
 
 pub(super) fn find(name: &str) -> Option<&'static CombinedBug> {
@@ -23,14 +24,14 @@ pub(super) fn find(name: &str) -> Option<&'static CombinedBug> {
 /// No two of these replace the same rule, so any of them can be planted together.
 const ALL: &[CombinedBug] = &[
     CHANGE_DONE_BEFORE_COMMIT,
-    INHERITED_JOINT_STAYS,
+    INHERITED_JOINT_CONFIG_NEVER_LEFT,
     LATE_PRE_VOTE_STARTS_ELECTION,
     LEARNERS_CONFIRM_READS,
-    LEASE_FROM_THE_REPEAT,
-    SNAPSHOT_STARTS_OVER,
+    LEASE_FROM_RESEND_TIME,
+    SNAPSHOT_TRANSFER_RESTARTS,
 ];
 
-const NO_CORE_RULE: Plant = Plant::Rule(|_| {});
+const NO_CORE_RULE: BugInjection = BugInjection::Rule(|_| {});
 
 pub(super) const CHANGE_DONE_BEFORE_COMMIT: CombinedBug = CombinedBug {
     bug: Bug {
@@ -39,27 +40,27 @@ pub(super) const CHANGE_DONE_BEFORE_COMMIT: CombinedBug = CombinedBug {
         section: "§6",
         properties: &[Property::AcknowledgedMeansKept],
         seen: &[],
-        hunted_in: Hunt::Membership,
+        hunted_in: BugCampaign::Membership,
         plant: NO_CORE_RULE,
     },
-    replace: |rules| rules.change_is_complete = |state| !state.members.is_joint(),
+    replace_feature_rule: |rules| rules.change_is_complete = |state| !state.members.is_joint(),
 };
 
-pub(super) const INHERITED_JOINT_STAYS: CombinedBug = CombinedBug {
+pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: CombinedBug = CombinedBug {
     bug: Bug {
         name: "inherited-joint-stays",
         about: "A new leader never leaves a joint configuration that an earlier leader appended.",
         section: "§6",
         properties: &[Property::Progress],
         seen: &[],
-        hunted_in: Hunt::Membership,
-        plant: Plant::Rule(|rules| {
+        hunted_in: BugCampaign::Membership,
+        plant: BugInjection::Rule(|rules| {
             rules.leaves_joint = |state| {
                 leaves_joint(state) && state.log.term_at(state.members_since) == Some(state.current_term)
             };
         }),
     },
-    replace: |_| {},
+    replace_feature_rule: |_| {},
 };
 
 pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: CombinedBug = CombinedBug {
@@ -74,10 +75,10 @@ pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: CombinedBug = CombinedBug {
             Property::Linearizability,
         ],
         seen: &[],
-        hunted_in: Hunt::Production,
+        hunted_in: BugCampaign::Production,
         plant: NO_CORE_RULE,
     },
-    replace: |rules| rules.awaits_pre_votes = |state| state.role == Role::Follower,
+    replace_feature_rule: |rules| rules.awaits_pre_votes = |state| state.role == Role::Follower,
 };
 
 pub(super) const LEARNERS_CONFIRM_READS: CombinedBug = CombinedBug {
@@ -85,38 +86,38 @@ pub(super) const LEARNERS_CONFIRM_READS: CombinedBug = CombinedBug {
         name: "learners-confirm-reads",
         about: "Heartbeat replies from learners count toward the ReadIndex quorum.",
         section: "thesis §6.4",
-        properties: STALE,
+        properties: STALE_READ_PROPERTIES,
         seen: &[],
-        hunted_in: Hunt::Membership,
+        hunted_in: BugCampaign::Membership,
         plant: NO_CORE_RULE,
     },
-    replace: |rules| {
+    replace_feature_rule: |rules| {
         rules.counts_for_reads = |members, voters, node| voters.union(members.learners).contains(node);
     },
 };
 
-pub(super) const LEASE_FROM_THE_REPEAT: CombinedBug = CombinedBug {
+pub(super) const LEASE_FROM_RESEND_TIME: CombinedBug = CombinedBug {
     bug: Bug {
         name: "lease-from-the-repeat",
         about: "A lease starts when a heartbeat was last resent, although replies may answer the first copy.",
         section: "thesis §6.4.1",
-        properties: STALE,
+        properties: STALE_READ_PROPERTIES,
         seen: &[],
-        hunted_in: Hunt::Leases,
+        hunted_in: BugCampaign::Leases,
         plant: NO_CORE_RULE,
     },
-    replace: |rules| rules.round_start = |_, resent| resent,
+    replace_feature_rule: |rules| rules.round_start = |_, resent_at| resent_at,
 };
 
-pub(super) const SNAPSHOT_STARTS_OVER: CombinedBug = CombinedBug {
+pub(super) const SNAPSHOT_TRANSFER_RESTARTS: CombinedBug = CombinedBug {
     bug: Bug {
         name: "snapshot-starts-over",
         about: "A busy leader switches to each new snapshot before a slow follower acknowledges a chunk.",
         section: "figure 13",
         properties: &[Property::Progress],
         seen: &[],
-        hunted_in: Hunt::Snapshots,
+        hunted_in: BugCampaign::Snapshots,
         plant: NO_CORE_RULE,
     },
-    replace: |rules| rules.snapshot_patience = 0,
+    replace_feature_rule: |rules| rules.snapshot_patience = 0,
 };

@@ -1,9 +1,9 @@
-//! Mistakes about terms and votes (§5.1, §5.2, §5.4.1). Each of them can lead to two leaders in a term, or to a leader
-//! that lacks committed entries.
+//! Bugs in terms and voting (§5.1, §5.2, §5.4.1). Each can lead to two leaders in one term, or to a
+//! leader that lacks committed entries.
 //!
-//! All of them are rules of the node's table. Mistakes about the vote on disk are in `storage`.
+//! Each replaces a rule in the node's rule table. Bugs in persisting the vote are in `storage`.
 
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
 use whitewater_raft::message::Body;
@@ -24,8 +24,8 @@ pub(super) const CLEARS_VOTE_ON_STEP_DOWN: Bug = Bug {
         "microsoft/CCF#5891",
         "microsoft/CCF#8094",
     ],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.remembered_vote = |_, _| None),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.remembered_vote = |_, _| None),
 };
 
 pub(super) const COUNTS_DUPLICATE_VOTES: Bug = Bug {
@@ -34,21 +34,21 @@ pub(super) const COUNTS_DUPLICATE_VOTES: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["ktoso/akka-raft#45", "xnnyygn/xraft#27"],
-    hunted_in: Hunt::Default,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Default,
+    plant: BugInjection::Rule(|rules| {
         rules.admit_vote = |view| is_granted(view) && view.message.term == view.state.current_term;
     }),
 };
 
-pub(super) const COUNTS_REFUSALS: Bug = Bug {
+pub(super) const COUNTS_REJECTED_VOTES: Bug = Bug {
     name: "counts-refusals",
     about: "A candidate counts every RequestVote reply as a vote, without checking voteGranted.",
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["jgroups-extras/jgroups-raft#65"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| {
-        rules.admit_vote = |view| is_news(view) && view.message.term == view.state.current_term;
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
+        rules.admit_vote = |view| is_uncounted_voter(view) && view.message.term == view.state.current_term;
     }),
 };
 
@@ -58,48 +58,48 @@ pub(super) const COUNTS_STALE_VOTES: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["andreev-io/little-raft#44", "ktoso/akka-raft#46", "eatonphil/raft-rs#3"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.admit_vote = |view| is_granted(view) && is_news(view)),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.admit_vote = |view| is_granted(view) && is_uncounted_voter(view)),
 };
 
-pub(super) const COMPARES_INDEXES_BY_TWO_BYTES: Bug = Bug {
+pub(super) const COMPARES_INDEXES_AS_U16: Bug = Bug {
     name: "compares-indexes-by-two-bytes",
     about: "The up-to-date check truncates indexes to 16 bits, so index 65,536 compares below 65,535.",
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &[],
-    hunted_in: Hunt::Aged,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Aged,
+    plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
-            let own = (view.state.log.last_term(), view.state.log.last_index() as u16);
-            view.message.body.candidate_log().is_some_and(|(term, index)| (term, index as u16) >= own)
+            let voter_log = (view.state.log.last_term(), view.state.log.last_index() as u16);
+            view.message.body.candidate_log().is_some_and(|(term, index)| (term, index as u16) >= voter_log)
         };
     }),
 };
 
-pub(super) const COMPARES_TERMS_BY_A_BYTE: Bug = Bug {
+pub(super) const COMPARES_TERMS_AS_U8: Bug = Bug {
     name: "compares-terms-by-a-byte",
     about: "The up-to-date check truncates terms to 8 bits, so term 256 compares below term 255.",
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &[],
-    hunted_in: Hunt::Aged,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Aged,
+    plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
-            let own = (view.state.log.last_term() as u8, view.state.log.last_index());
-            view.message.body.candidate_log().is_some_and(|(term, index)| (term as u8, index) >= own)
+            let voter_log = (view.state.log.last_term() as u8, view.state.log.last_index());
+            view.message.body.candidate_log().is_some_and(|(term, index)| (term as u8, index) >= voter_log)
         };
     }),
 };
 
-pub(super) const COUNTS_SEVEN_VOTERS_AT_MOST: Bug = Bug {
+pub(super) const COUNTS_AT_MOST_SEVEN_VOTERS: Bug = Bug {
     name: "counts-seven-voters-at-most",
     about: "The election quorum is capped at four votes, too few for more than seven nodes.",
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &[],
-    hunted_in: Hunt::Sizes,
-    plant: Plant::Rule(|rules| rules.election_quorum = |voters| majority(voters.min(7))),
+    hunted_in: BugCampaign::Sizes,
+    plant: BugInjection::Rule(|rules| rules.election_quorum = |voters| majority(voters.min(7))),
 };
 
 pub(super) const HALF_IS_A_MAJORITY_OF_VOTES: Bug = Bug {
@@ -108,8 +108,8 @@ pub(super) const HALF_IS_A_MAJORITY_OF_VOTES: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["mgodave/barge#64"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.election_quorum = |voters| voters / 2),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.election_quorum = |voters| voters / 2),
 };
 
 pub(super) const HALF_OF_AN_EVEN_CLUSTER_ELECTS: Bug = Bug {
@@ -118,8 +118,8 @@ pub(super) const HALF_OF_AN_EVEN_CLUSTER_ELECTS: Bug = Bug {
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &[],
-    hunted_in: Hunt::Sizes,
-    plant: Plant::Rule(|rules| rules.election_quorum = |voters| voters.div_ceil(2)),
+    hunted_in: BugCampaign::Sizes,
+    plant: BugInjection::Rule(|rules| rules.election_quorum = |voters| voters.div_ceil(2)),
 };
 
 pub(super) const KEEPS_VOTE_IN_THREE_BITS: Bug = Bug {
@@ -128,23 +128,23 @@ pub(super) const KEEPS_VOTE_IN_THREE_BITS: Bug = Bug {
     section: "§5.2",
     properties: &[Property::OneVoteATerm, Property::ElectionSafety],
     seen: &[],
-    hunted_in: Hunt::Sizes,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Sizes,
+    plant: BugInjection::Rule(|rules| {
         rules.grant_vote = |view| {
-            let free = view.state.voted_for.is_none_or(|vote| vote.0 % 8 == view.from.0 % 8);
-            view.message.term == view.state.current_term && free
+            let can_vote = view.state.voted_for.is_none_or(|vote| vote.0 % 8 == view.from.0 % 8);
+            view.message.term == view.state.current_term && can_vote
         };
     }),
 };
 
-pub(super) const TAKES_ANY_TERM: Bug = Bug {
+pub(super) const TAKES_LOWER_TERM: Bug = Bug {
     name: "takes-any-term",
     about: "A node adopts the term of every message, even one lower than its currentTerm.",
     section: "§5.1",
     properties: &[Property::TermsGoUp, Property::ElectionSafety],
     seen: &["vesoft-inc/nebula#2405", "eliben/raft#14"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| view.message.term != view.state.current_term;
     }),
 };
@@ -155,8 +155,8 @@ pub(super) const VOTES_BY_INDEX_ONLY: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["sile/noraft#22", "streed/simpleRaft#10"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.log_up_to_date = is_as_long),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.log_up_to_date = last_index_at_least_ours),
 };
 
 pub(super) const VOTES_BY_TERM_ONLY: Bug = Bug {
@@ -165,8 +165,8 @@ pub(super) const VOTES_BY_TERM_ONLY: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["ravendb/ravendb#6733"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.log_up_to_date = is_as_new),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.log_up_to_date = last_term_at_least_ours),
 };
 
 pub(super) const VOTES_TWICE: Bug = Bug {
@@ -175,8 +175,8 @@ pub(super) const VOTES_TWICE: Bug = Bug {
     section: "§5.2",
     properties: &[Property::OneVoteATerm, Property::ElectionSafety],
     seen: &["ravendb/ravendb#4383", "mgodave/barge#69"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
         rules.grant_vote =
             |view| view.state.role == Role::Follower && view.message.term == view.state.current_term;
     }),
@@ -188,8 +188,10 @@ pub(super) const VOTES_UNLESS_NEWER_AND_LONGER: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["markwylde/liferaft#8"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.log_up_to_date = |view| is_as_new(view) || is_as_long(view)),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
+        rules.log_up_to_date = |view| last_term_at_least_ours(view) || last_index_at_least_ours(view)
+    }),
 };
 
 pub(super) const VOTES_WITHOUT_LOG_CHECK: Bug = Bug {
@@ -198,8 +200,8 @@ pub(super) const VOTES_WITHOUT_LOG_CHECK: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["ktoso/akka-raft#51", "jgroups-extras/jgroups-raft#14"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.log_up_to_date = |_| true),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.log_up_to_date = |_| true),
 };
 
 fn is_granted(view: &View<'_, Command>) -> bool {
@@ -207,16 +209,16 @@ fn is_granted(view: &View<'_, Command>) -> bool {
 }
 
 /// Returns true if the receiver is a candidate that has not counted this voter yet.
-fn is_news(view: &View<'_, Command>) -> bool {
+fn is_uncounted_voter(view: &View<'_, Command>) -> bool {
     view.state.role == Role::Candidate && !view.state.votes.contains(&view.from)
 }
 
-fn is_as_new(view: &View<'_, Command>) -> bool {
+fn last_term_at_least_ours(view: &View<'_, Command>) -> bool {
     let term = view.state.log.last_term();
     view.message.body.candidate_log().is_some_and(|(last_log_term, _)| last_log_term >= term)
 }
 
-fn is_as_long(view: &View<'_, Command>) -> bool {
-    let length = view.state.log.last_index();
-    view.message.body.candidate_log().is_some_and(|(_, last_log_index)| last_log_index >= length)
+fn last_index_at_least_ours(view: &View<'_, Command>) -> bool {
+    let last_index = view.state.log.last_index();
+    view.message.body.candidate_log().is_some_and(|(_, last_log_index)| last_log_index >= last_index)
 }

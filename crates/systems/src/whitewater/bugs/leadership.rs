@@ -1,44 +1,44 @@
-//! Mistakes about who may stand for election and who goes on leading: PreVote (thesis §9.6), CheckQuorum (§6.2) and
+//! Bugs in starting elections and retaining leadership: PreVote (thesis §9.6), CheckQuorum (§6.2) and
 //! leadership transfer (§3.10).
 
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::rules::{adopt_term, log_up_to_date, resets_timer};
 
-/// What shows that a leader lacks committed entries.
-pub(super) const LOST: &[Property] =
+/// The properties that are violated when a leader lacks committed entries.
+pub(super) const DATA_LOSS_PROPERTIES: &[Property] =
     &[Property::LeaderCompleteness, Property::StateMachineSafety, Property::AcknowledgedMeansKept];
 
-pub(super) const HALF_OF_AN_EVEN_CLUSTER_IS_ENOUGH: Bug = Bug {
+pub(super) const HALF_OF_AN_EVEN_CLUSTER_PASSES_CHECK_QUORUM: Bug = Bug {
     name: "half-of-an-even-cluster-is-enough",
     about: "CheckQuorum requires only ceil(n/2) nodes, so a leader with two of four does not step down.",
     section: "thesis §6.2",
     properties: &[Property::StepsDownInTime],
     seen: &[],
-    hunted_in: Hunt::Sizes,
-    plant: Plant::Rule(|rules| rules.leads_on = |near, voters| near >= voters.div_ceil(2)),
+    hunted_in: BugCampaign::Sizes,
+    plant: BugInjection::Rule(|rules| rules.leads_on = |reachable, voters| reachable >= voters.div_ceil(2)),
 };
 
-pub(super) const HANDS_OVER_TO_A_LAGGARD: Bug = Bug {
+pub(super) const HANDS_OVER_TO_LAGGING_TARGET: Bug = Bug {
     name: "hands-over-to-a-laggard",
     about: "A leader sends TimeoutNow to a transfer target whose log has not caught up.",
     section: "thesis §3.10",
     properties: &[Property::TransferByTheRule],
     seen: &["redpanda-data/redpanda#2606", "canonical/raft#477", "rabbitmq/ra#636"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| rules.may_take_over = |_, _| true),
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| rules.may_take_over = |_, _| true),
 };
 
-/// Harmless if voters compare the logs.
-pub(super) const HANDS_OVER_BEFORE_THE_ANSWER: Bug = Bug {
+/// Harmless as long as voters perform the up-to-date check.
+pub(super) const HANDS_OVER_BEFORE_ACK: Bug = Bug {
     name: "hands-over-before-the-answer",
     about: "A leader sends TimeoutNow once all entries are sent, before the target acknowledges them.",
     section: "thesis §3.10",
     properties: &[Property::TransferByTheRule],
     seen: &[],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.may_take_over = |target, last_index| target.prev_log_index() == last_index;
     }),
 };
@@ -49,18 +49,18 @@ pub(super) const LEADS_WITHOUT_A_MAJORITY: Bug = Bug {
     section: "thesis §6.2",
     properties: &[Property::StepsDownInTime, Property::Progress],
     seen: &["jgroups-extras/jgroups-raft#79", "allengeorge/libraft#6"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| rules.leads_on = |_, _| true),
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| rules.leads_on = |_, _| true),
 };
 
-pub(super) const OBEYS_OLD_LEADERS: Bug = Bug {
+pub(super) const OBEYS_STALE_TIMEOUT_NOW: Bug = Bug {
     name: "obeys-old-leaders",
     about: "A node starts an election on a stale TimeoutNow from a deposed leader.",
     section: "thesis §3.10",
     properties: &[Property::TransferByTheRule],
     seen: &[],
-    hunted_in: Hunt::Late,
-    plant: Plant::Rule(|rules| rules.obeys_timeout_now = |_| true),
+    hunted_in: BugCampaign::Late,
+    plant: BugInjection::Rule(|rules| rules.obeys_timeout_now = |_| true),
 };
 
 pub(super) const PRE_VOTE_RESETS_TIMER: Bug = Bug {
@@ -69,23 +69,23 @@ pub(super) const PRE_VOTE_RESETS_TIMER: Bug = Bug {
     section: "thesis §9.6",
     properties: &[Property::PreVoteChangesNothing],
     seen: &["hashicorp/raft#609"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.resets_timer = |view, granted| {
-            let is_asked = matches!(view.message.body, Body::Extension(Extension::PreVote { .. }));
-            is_asked || resets_timer(view, granted)
+            let is_pre_vote = matches!(view.message.body, Body::Extension(Extension::PreVote { .. }));
+            is_pre_vote || resets_timer(view, granted)
         };
     }),
 };
 
-pub(super) const PRE_VOTES_AGAINST_ITS_LEADER: Bug = Bug {
+pub(super) const PRE_VOTES_DESPITE_ACTIVE_LEADER: Bug = Bug {
     name: "pre-votes-against-its-leader",
     about: "A node grants a pre-vote although it has recently heard from a leader.",
     section: "thesis §9.6",
     properties: &[Property::PreVoteByTheRule],
     seen: &["sofastack/sofa-jraft#15", "baidu/braft#154", "cockroachdb/cockroach#104042"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.grant_pre_vote = |view, _| whitewater_raft::rules::grant_pre_vote(view, false);
     }),
 };
@@ -96,21 +96,21 @@ pub(super) const PRE_VOTES_FOR_ANY_LOG: Bug = Bug {
     section: "thesis §9.6",
     properties: &[Property::PreVoteByTheRule],
     seen: &["ClickHouse/NuRaft#134"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.grant_pre_vote =
-            |view, hears_leader| view.message.term >= view.state.current_term && !hears_leader;
+            |view, has_active_leader| view.message.term >= view.state.current_term && !has_active_leader;
     }),
 };
 
-pub(super) const REFUSED_PRE_VOTE_TEACHES_NO_TERM: Bug = Bug {
+pub(super) const REJECTED_PRE_VOTE_TERM_IGNORED: Bug = Bug {
     name: "refused-pre-vote-teaches-no-term",
     about: "A node ignores the higher term in a PreVote rejection and keeps retrying with its stale term.",
     section: "thesis §9.6",
     properties: &[Property::Progress],
     seen: &["etcd-io/etcd#8243", "databendlabs/openraft#1796", "canonical/raft#279"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| {
             let is_reply = matches!(view.message.body, Body::Extension(Extension::PreVoteReply { .. }));
             adopt_term(view) && !is_reply
@@ -118,42 +118,43 @@ pub(super) const REFUSED_PRE_VOTE_TEACHES_NO_TERM: Bug = Bug {
     }),
 };
 
-/// Harmless if pre-votes are right: they are asked for a moment before.
+/// Harmless if PreVote is correct, because it performs the same check just before the election.
 pub(super) const TRUSTS_PRE_VOTES: Bug = Bug {
     name: "trusts-pre-votes",
     about: "RequestVote skips the up-to-date check and relies on PreVote to have done it.",
     section: "thesis §9.6",
-    properties: LOST,
+    properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date =
             |view| matches!(view.message.body, Body::RequestVote { .. }) || log_up_to_date(view);
     }),
 };
 
-/// Harmless if leaders hand over only to servers that have the whole log.
-pub(super) const TRUSTS_THE_HEIR: Bug = Bug {
+/// Harmless if leaders transfer leadership only to fully caught-up nodes.
+pub(super) const TRUSTS_TRANSFER_TARGET: Bug = Bug {
     name: "trusts-the-heir",
     about: "A node votes for a transfer target without checking that the target's log is up to date.",
     section: "thesis §3.10",
-    properties: LOST,
+    properties: DATA_LOSS_PROPERTIES,
     seen: &[],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
-            let is_heir = matches!(view.message.body, Body::Extension(Extension::TransferVote { .. }));
-            is_heir || log_up_to_date(view)
+            let is_transfer_vote =
+                matches!(view.message.body, Body::Extension(Extension::TransferVote { .. }));
+            is_transfer_vote || log_up_to_date(view)
         };
     }),
 };
 
-pub(super) const TRANSFERS_FOR_EVER: Bug = Bug {
+pub(super) const TRANSFER_NEVER_TIMES_OUT: Bug = Bug {
     name: "transfers-for-ever",
     about: "Leadership transfer never times out, so the leader rejects requests while the target is down.",
     section: "thesis §3.10",
     properties: &[Property::Progress],
     seen: &["databendlabs/openraft#1747"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| rules.gives_transfer_up = |_, _| false),
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| rules.gives_transfer_up = |_, _| false),
 };

@@ -1,13 +1,13 @@
-//! Mistakes about changes of the members: by joint consensus (§6), and one voter at a time (thesis §4).
+//! Membership change bugs, in joint consensus (§6) and in single-server changes (thesis §4).
 
 use crate::whitewater::Driver;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
-use whitewater_raft::members::{NodeSet, Placed};
+use whitewater_raft::members::{IndexedMembers, NodeSet};
 use whitewater_raft::types::Role;
 
-/// The mistake that the thesis itself contains. Its author corrected it in 2015.
-pub(super) const CHANGES_BEFORE_ITS_FIRST_COMMIT: Bug = Bug {
+/// The bug in the thesis's own algorithm, which its author corrected in 2015.
+pub(super) const CHANGES_MEMBERSHIP_BEFORE_FIRST_COMMIT: Bug = Bug {
     name: "changes-before-its-first-commit",
     about: "A new leader starts a membership change before committing an entry from its own term.",
     section: "thesis §4.1",
@@ -19,23 +19,23 @@ pub(super) const CHANGES_BEFORE_ITS_FIRST_COMMIT: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["atomix/copycat#23", "AxonIQ/axon-server-se#120"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| {
         rules.may_change = |state| !state.members.is_joint() && state.members_since <= state.commit_index;
     }),
 };
 
-pub(super) const CHANGES_TWICE_AT_ONCE: Bug = Bug {
+pub(super) const CHANGES_MEMBERSHIP_CONCURRENTLY: Bug = Bug {
     name: "changes-twice-at-once",
     about: "A leader starts a membership change before the previous one is committed.",
     section: "thesis §4.1",
     properties: &[Property::OneChangeAtATime, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["RedisLabs/redisraft#17", "redpanda-data/redpanda#17675"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| rules.may_change = |state| !state.members.is_joint()),
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| rules.may_change = |state| !state.members.is_joint()),
 };
 
-pub(super) const COUNTS_BOTH_HALVES_TOGETHER: Bug = Bug {
+pub(super) const COUNTS_JOINT_CONFIG_AS_ONE_QUORUM: Bug = Bug {
     name: "counts-both-halves-together",
     about: "Joint consensus uses one majority of all old and new voters instead of a majority of each.",
     section: "§6",
@@ -46,8 +46,8 @@ pub(super) const COUNTS_BOTH_HALVES_TOGETHER: Bug = Bug {
         Property::LeaderCompleteness,
     ],
     seen: &["microsoft/CCF#3948", "async-raft/async-raft#62"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| {
         rules.electorates = |members| [members.voters.union(members.outgoing), NodeSet::default()];
     }),
 };
@@ -63,8 +63,8 @@ pub(super) const COUNTS_LEARNERS: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["rabbitmq/ra#427", "Mininglamp-OSS/octo-im#43"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| {
         rules.electorates = |members| [members.voters.union(members.learners), members.outgoing];
     }),
 };
@@ -81,8 +81,8 @@ pub(super) const COUNTS_NEW_VOTERS_ONLY: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["camunda/camunda#57387"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| rules.electorates = |members| [members.voters, NodeSet::default()]),
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| rules.electorates = |members| [members.voters, NodeSet::default()]),
 };
 
 pub(super) const IGNORES_INHERITED_MEMBERS: Bug = Bug {
@@ -98,16 +98,20 @@ pub(super) const IGNORES_INHERITED_MEMBERS: Bug = Bug {
         Property::Progress,
     ],
     seen: &["eBay/NuRaft#67"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| {
-        rules.in_force = |state, known| {
-            let is_own = |placed: &&Placed| {
-                let term = state.log.term_at(placed.index);
-                placed.index <= state.commit_index || term == Some(state.current_term)
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| {
+        rules.in_force = |state, configs| {
+            let is_committed_or_own_term = |config: &&IndexedMembers| {
+                let term = state.log.term_at(config.index);
+                config.index <= state.commit_index || term == Some(state.current_term)
             };
-            let latest = || known.last().copied().unwrap_or_default();
-            let inherits = state.role == Role::Leader;
-            if inherits { known.iter().rfind(is_own).copied().unwrap_or_default() } else { latest() }
+            let latest = || configs.last().copied().unwrap_or_default();
+            let is_leader = state.role == Role::Leader;
+            if is_leader {
+                configs.iter().rfind(is_committed_or_own_term).copied().unwrap_or_default()
+            } else {
+                latest()
+            }
         };
     }),
 };
@@ -124,8 +128,8 @@ pub(super) const KEEPS_TRUNCATED_MEMBERS: Bug = Bug {
         Property::Progress,
     ],
     seen: &["camunda/camunda#57393"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| rules.takes_back = |_, _| false),
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| rules.takes_back = |_, _| false),
 };
 
 pub(super) const LEAVES_JOINT_EARLY: Bug = Bug {
@@ -134,8 +138,8 @@ pub(super) const LEAVES_JOINT_EARLY: Bug = Bug {
     section: "§6",
     properties: &[Property::OneChangeAtATime, Property::ElectionSafety, Property::LeaderCompleteness],
     seen: &["camunda/camunda#60086"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| rules.leaves_joint = |_| true),
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| rules.leaves_joint = |_| true),
 };
 
 pub(super) const LEADS_AFTER_ITS_REMOVAL: Bug = Bug {
@@ -144,19 +148,19 @@ pub(super) const LEADS_AFTER_ITS_REMOVAL: Bug = Bug {
     section: "thesis §4.2.2",
     properties: &[Property::OnlyVotersLead],
     seen: &["etcd-io/etcd#11038", "jgroups-extras/jgroups-raft#246"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| rules.retires = |_| false),
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| rules.retires = |_| false),
 };
 
-pub(super) const REMOVED_SERVERS_STAND: Bug = Bug {
+pub(super) const REMOVED_NODES_START_ELECTIONS: Bug = Bug {
     name: "removed-servers-stand",
     about: "A node that knows it is no longer a voter still starts elections.",
     section: "thesis §4.2.2",
     properties: &[Property::OnlyVotersLead],
     seen: &["redpanda-data/redpanda#8495"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| {
-        rules.may_stand = |state, _| !state.members.everybody().is_empty();
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| {
+        rules.may_stand = |state, _| !state.members.all_nodes().is_empty();
     }),
 };
 
@@ -166,8 +170,8 @@ pub(super) const SNAPSHOT_WITHOUT_MEMBERS: Bug = Bug {
     section: "§7",
     properties: &[Property::MembersFromLog, Property::Progress],
     seen: &["moby/swarmkit#238", "apache/ratis#253"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Driver(Driver::SnapshotsWithoutMembers),
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Driver(Driver::SnapshotsWithoutMembers),
 };
 
 pub(super) const USES_MEMBERS_WHEN_APPLIED: Bug = Bug {
@@ -181,11 +185,11 @@ pub(super) const USES_MEMBERS_WHEN_APPLIED: Bug = Bug {
         Property::StateMachineSafety,
     ],
     seen: &["etcd-io/etcd#7280", "etcd-io/etcd#12133"],
-    hunted_in: Hunt::Membership,
-    plant: Plant::Rule(|rules| {
-        rules.in_force = |state, known: &[Placed]| {
-            let is_applied = |placed: &&Placed| placed.index <= state.last_applied;
-            known.iter().rfind(is_applied).copied().unwrap_or_default()
+    hunted_in: BugCampaign::Membership,
+    plant: BugInjection::Rule(|rules| {
+        rules.in_force = |state, configs: &[IndexedMembers]| {
+            let is_applied = |config: &&IndexedMembers| config.index <= state.last_applied;
+            configs.iter().rfind(is_applied).copied().unwrap_or_default()
         };
     }),
 };

@@ -1,11 +1,10 @@
-//! Mistakes that violate no safety property but keep the cluster from making progress: timers, and leaders that cannot
-//! replicate.
+//! Liveness bugs, which violate no safety property: faulty timers, and leaders that cannot replicate.
 //!
-//! Some of them show as a run that stalls although progress was possible. Most of them show only over many runs with a
-//! permanent fault, as elections and waits that take longer than allowed.
+//! Some show up as a run that stalls although progress was possible. Most show up only over many runs
+//! with a permanent fault, as elections and waits that exceed their time bounds.
 
 use crate::whitewater::Driver;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
 use whitewater_raft::message::Body;
@@ -20,20 +19,20 @@ pub(super) const CANDIDATE_IGNORES_LEADER: Bug = Bug {
     section: "§5.2",
     properties: PROGRESS,
     seen: &["sile/noraft#24"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Rule(|rules| {
         rules.heed_leader = |view| heed_leader(view) && view.state.role != Role::Candidate;
     }),
 };
 
-pub(super) const CANDIDATE_WAITS_FOR_EVER: Bug = Bug {
+pub(super) const CANDIDATE_NEVER_RETRIES: Bug = Bug {
     name: "candidate-waits-for-ever",
     about: "A candidate does not restart its election timer, so it never retries a failed election.",
     section: "§5.2",
     properties: PROGRESS,
     seen: &["ktoso/akka-raft#31"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Driver(Driver::CandidateWaits),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Driver(Driver::CandidateWaits),
 };
 
 pub(super) const GIVES_UP_ON_FOLLOWERS: Bug = Bug {
@@ -42,8 +41,8 @@ pub(super) const GIVES_UP_ON_FOLLOWERS: Bug = Bug {
     section: "§5.3",
     properties: PROGRESS,
     seen: &["dgraph-io/dgraph#2707", "canonical/raft#174"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Driver(Driver::GivesUpOnFollowers),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Driver(Driver::GivesUpOnFollowers),
 };
 
 pub(super) const HEARTBEATS_TOO_SLOW: Bug = Bug {
@@ -52,8 +51,8 @@ pub(super) const HEARTBEATS_TOO_SLOW: Bug = Bug {
     section: "§5.6",
     properties: PROGRESS,
     seen: &["willemt/raft#48"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Driver(Driver::SlowHeartbeats),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Driver(Driver::SlowHeartbeats),
 };
 
 pub(super) const IGNORES_HIGHER_TERM_REPLY: Bug = Bug {
@@ -62,20 +61,20 @@ pub(super) const IGNORES_HIGHER_TERM_REPLY: Bug = Bug {
     section: "figure 2",
     properties: PROGRESS,
     seen: &["uwplse/verdi-raft#29"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| adopt_term(view) && !is_reply(&view.message.body);
     }),
 };
 
-pub(super) const LEADS_ON_IN_ITS_TERM: Bug = Bug {
+pub(super) const LEADER_IGNORES_HIGHER_TERM: Bug = Bug {
     name: "leads-on-in-its-term",
     about: "A leader does not step down when it sees a higher term.",
     section: "§5.1",
     properties: PROGRESS,
     seen: &["ktoso/akka-raft#52"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| adopt_term(view) && view.state.role != Role::Leader;
     }),
 };
@@ -86,8 +85,8 @@ pub(super) const NEXT_INDEX_STUCK: Bug = Bug {
     section: "§5.3",
     properties: PROGRESS,
     seen: &["cubefs/cubefs#2428"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Rule(|rules| {
         rules.back_up = |view| {
             let next_index = view.state.progress(view.from).map(|progress| progress.next_index);
             next_index.map_or_else(|| back_up(view), |next_index| BackUp { next_index, cut_log_to: None })
@@ -101,8 +100,8 @@ pub(super) const REDIRECTS_TO_ITSELF: Bug = Bug {
     section: "§8",
     properties: PROGRESS,
     seen: &["apache/kvrocks-controller#380", "openark/orchestrator#792"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Driver(Driver::RedirectsToItself),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Driver(Driver::RedirectsToItself),
 };
 
 pub(super) const REFUSES_SHORTER_NEWER_LOG: Bug = Bug {
@@ -111,8 +110,8 @@ pub(super) const REFUSES_SHORTER_NEWER_LOG: Bug = Bug {
     section: "§5.4.1",
     properties: PROGRESS,
     seen: &["hashicorp/raft#94", "neo4j/neo4j#6289"],
-    hunted_in: Hunt::Default,
-    plant: Plant::Rule(|rules| rules.log_up_to_date = is_as_new_and_as_long),
+    hunted_in: BugCampaign::Default,
+    plant: BugInjection::Rule(|rules| rules.log_up_to_date = term_and_index_at_least_ours),
 };
 
 pub(super) const RESETS_TIMER_ON_ANY_RPC: Bug = Bug {
@@ -121,8 +120,8 @@ pub(super) const RESETS_TIMER_ON_ANY_RPC: Bug = Bug {
     section: "§5.2",
     properties: PROGRESS,
     seen: &["tikv/raft-rs#14", "nats-io/nats-server#5315", "resetius/miniraft-cpp#28"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Rule(|rules| rules.resets_timer = |_, _| true),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Rule(|rules| rules.resets_timer = |_, _| true),
 };
 
 pub(super) const SAME_TIMEOUT_FOR_ALL: Bug = Bug {
@@ -131,31 +130,31 @@ pub(super) const SAME_TIMEOUT_FOR_ALL: Bug = Bug {
     section: "§5.2",
     properties: PROGRESS,
     seen: &["goraft/raft#13"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Driver(Driver::SameTimeout),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Driver(Driver::SameTimeout),
 };
 
-pub(super) const VOTES_ONCE_AND_FOR_ALL: Bug = Bug {
+pub(super) const VOTE_NEVER_CLEARED: Bug = Bug {
     name: "votes-once-and-for-all",
     about: "A node does not clear votedFor when it adopts a new term.",
     section: "§5.2",
     properties: PROGRESS,
     seen: &["butaneprotocol/oracles#18"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Rule(|rules| rules.remembered_vote = |state, _| state.voted_for),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Rule(|rules| rules.remembered_vote = |state, _| state.voted_for),
 };
 
-pub(super) const WAITS_FOR_EVERYBODY: Bug = Bug {
+pub(super) const WAITS_FOR_ALL_VOTERS: Bug = Bug {
     name: "waits-for-everybody",
     about: "A leader commits an entry only when every voter has it, instead of a majority.",
     section: "§5.3",
     properties: PROGRESS,
     seen: &["peterbourgon/raft#8", "ben-ng/gaggle#15"],
-    hunted_in: Hunt::Liveness,
-    plant: Plant::Rule(|rules| rules.commit_quorum = |voters| voters),
+    hunted_in: BugCampaign::Liveness,
+    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voters| voters),
 };
 
-fn is_as_new_and_as_long(view: &View<'_, Command>) -> bool {
+fn term_and_index_at_least_ours(view: &View<'_, Command>) -> bool {
     let Body::RequestVote { last_log_index, last_log_term } = view.message.body else { return false };
     let log = &view.state.log;
     last_log_term >= log.last_term() && last_log_index >= log.last_index()

@@ -1,33 +1,34 @@
-//! Mistakes about reads without a log entry: ReadIndex (thesis §6.4) and leases (§6.4.1). Each of them can answer a client
-//! with old data.
+//! Bugs in reads that bypass the log: ReadIndex (thesis §6.4) and leases (§6.4.1). Each can return
+//! stale data to a client.
 
 use crate::whitewater::Driver;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_raft::features::Lease;
 use whitewater_raft::message::{Body, Extension};
 use whitewater_raft::rules::lease_until;
 
-pub(super) const STALE: &[Property] = &[Property::Linearizability, Property::LogOrder, Property::FreshReads];
+pub(super) const STALE_READ_PROPERTIES: &[Property] =
+    &[Property::Linearizability, Property::LogOrder, Property::FreshReads];
 
-pub(super) const CONFIRMS_ALONE: Bug = Bug {
+pub(super) const CONFIRMS_READ_WITHOUT_QUORUM: Bug = Bug {
     name: "confirms-alone",
     about: "A leader serves ReadIndex reads without waiting for a majority to confirm its leadership.",
     section: "thesis §6.4",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &["rabbitmq/ra#483", "deventlab/d-engine#381", "Hoverbear/old-raft-rs#107"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| rules.read_quorum = |_| 1),
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| rules.read_quorum = |_| 1),
 };
 
-pub(super) const CONFIRMS_ANYBODY: Bug = Bug {
+pub(super) const CONFIRMS_STALE_LEADER: Bug = Bug {
     name: "confirms-anybody",
     about: "A node with ReadIndex disabled acknowledges ReadIndex heartbeats without checking their term.",
     section: "thesis §6.4",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: Hunt::Mixed,
-    plant: Plant::Driver(Driver::ConfirmsAnybody),
+    hunted_in: BugCampaign::Mixed,
+    plant: BugInjection::Driver(Driver::ConfirmsAnybody),
 };
 
 pub(super) const FORGETS_LEASE_AT_RESTART: Bug = Bug {
@@ -36,30 +37,30 @@ pub(super) const FORGETS_LEASE_AT_RESTART: Bug = Bug {
     section: "thesis §6.4.1",
     properties: &[Property::StaysWithLeader, Property::FreshReads, Property::Linearizability],
     seen: &["tikv/tikv#15035"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| rules.heard_before = |_| false),
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| rules.heard_before = |_| false),
 };
 
-pub(super) const LEASE_ALLOWS_FOR_ONE_CLOCK: Bug = Bug {
+pub(super) const LEASE_ALLOWS_HALF_THE_DRIFT: Bug = Bug {
     name: "lease-allows-for-one-clock",
     about: "A lease allows for half the drift: a slow leader clock, but not fast follower clocks as well.",
     section: "thesis §6.4.1",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: Hunt::Leases,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Leases,
+    plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { drift: lease.drift / 2, ..*lease });
     }),
 };
 
-pub(super) const LEASE_FROM_THE_ANSWER: Bug = Bug {
+pub(super) const LEASE_FROM_REPLY_TIME: Bug = Bug {
     name: "lease-from-the-answer",
     about: "A lease starts when the heartbeat replies arrive instead of when the heartbeat was sent.",
     section: "thesis §6.4.1",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &["hashicorp/raft#108", "deventlab/d-engine#401"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { asked_at: lease.confirmed_at, ..*lease });
     }),
 };
@@ -68,13 +69,13 @@ pub(super) const LEASE_GROWS_WITH_DRIFT: Bug = Bug {
     name: "lease-grows-with-drift",
     about: "The clock drift bound lengthens the lease instead of shortening it.",
     section: "thesis §6.4.1",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: Hunt::Leases,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Leases,
+    plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| {
-            let length = lease.election_timeout_min * (100 + u64::from(lease.drift)) / 100;
-            if lease.transferred { 0 } else { lease.asked_at + length }
+            let duration = lease.election_timeout_min * (100 + u64::from(lease.drift)) / 100;
+            if lease.transferred { 0 } else { lease.asked_at + duration }
         };
     }),
 };
@@ -83,10 +84,10 @@ pub(super) const LEASE_IGNORES_DRIFT: Bug = Bug {
     name: "lease-ignores-drift",
     about: "A lease lasts the full minimum election timeout, with no margin for clock drift.",
     section: "thesis §6.4.1",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &["tikv/tikv#1127", "tikv/tikv#964"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { drift: 0, ..*lease });
     }),
 };
@@ -95,10 +96,10 @@ pub(super) const LEASE_OUTLIVES_TRANSFER: Bug = Bug {
     name: "lease-outlives-transfer",
     about: "A leader keeps serving lease reads after it sends TimeoutNow.",
     section: "thesis §6.4.1",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &["tikv/tikv#1593", "databendlabs/openraft#1749", "tikv/raft-rs#234"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { transferred: false, ..*lease });
     }),
 };
@@ -107,25 +108,25 @@ pub(super) const LEASE_TAKES_PERCENT_FOR_PERMILLE: Bug = Bug {
     name: "lease-takes-percent-for-permille",
     about: "The drift bound is read as per mille instead of percent, so the lease margin is too small.",
     section: "thesis §6.4.1",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &[],
-    hunted_in: Hunt::Leases,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Leases,
+    plant: BugInjection::Rule(|rules| {
         rules.lease_until = |lease| lease_until(&Lease { drift: lease.drift / 10, ..*lease });
     }),
 };
 
-pub(super) const OLD_ANSWERS_CONFIRM: Bug = Bug {
+pub(super) const OLD_REPLIES_CONFIRM_READS: Bug = Bug {
     name: "old-answers-confirm",
     about: "ReadIndex counts replies to a heartbeat that was sent before the read arrived.",
     section: "thesis §6.4",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &["etcd-io/etcd#20418", "antflydb/antfly#599"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| {
         rules.confirms = |view, _| {
-            let answers = matches!(view.message.body, Body::Extension(Extension::HeartbeatReply { .. }));
-            answers && view.message.term == view.state.current_term
+            let is_reply = matches!(view.message.body, Body::Extension(Extension::HeartbeatReply { .. }));
+            is_reply && view.message.term == view.state.current_term
         };
     }),
 };
@@ -134,10 +135,10 @@ pub(super) const READS_BEFORE_ITS_FIRST_COMMIT: Bug = Bug {
     name: "reads-before-its-first-commit",
     about: "A new leader serves reads before committing an entry from its own term.",
     section: "thesis §6.4",
-    properties: STALE,
+    properties: STALE_READ_PROPERTIES,
     seen: &["etcd-io/etcd#7331", "tikv/tikv#6340", "RedisLabs/redisraft#22", "rabbitmq/ra#342"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| rules.may_read = |_| true),
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| rules.may_read = |_| true),
 };
 
 pub(super) const VOTES_DURING_A_LEASE: Bug = Bug {
@@ -146,6 +147,6 @@ pub(super) const VOTES_DURING_A_LEASE: Bug = Bug {
     section: "thesis §4.2.3",
     properties: &[Property::StaysWithLeader, Property::FreshReads, Property::Linearizability],
     seen: &["sofastack/sofa-jraft#25", "logcabin/logcabin#56", "hashicorp/raft#12"],
-    hunted_in: Hunt::Production,
-    plant: Plant::Rule(|rules| rules.ignores_candidate = |_, _| false),
+    hunted_in: BugCampaign::Production,
+    plant: BugInjection::Rule(|rules| rules.ignores_candidate = |_, _| false),
 };

@@ -1,11 +1,11 @@
-//! Mistakes about the log and the commit index (§5.3, §5.4.2): which entries a follower accepts, what it answers, and
-//! what the leader concludes from the answer.
+//! Bugs in log replication and commitment (§5.3, §5.4.2): which entries a follower accepts, what it
+//! replies, and what the leader concludes from the reply.
 //!
-//! Most of them are rules of the node's table. Where the paper has no decision to replace, the driver changes the
-//! content of a message.
+//! Most replace a rule in the node's rule table. Where there is no rule to replace, the driver
+//! modifies a message instead.
 
 use crate::whitewater::Driver;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
 use whitewater_raft::message::{Body, Verdict};
@@ -26,8 +26,8 @@ pub(super) const ACKNOWLEDGES_LOG_END: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["ravendb/ravendb#9325"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::AcknowledgesLogEnd),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::AcknowledgesLogEnd),
 };
 
 pub(super) const APPENDS_BLINDLY: Bug = Bug {
@@ -36,18 +36,18 @@ pub(super) const APPENDS_BLINDLY: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::CommitDurability],
     seen: &["qdrant/qdrant#1108"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.splice = at_the_end),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.splice = append_at_log_end),
 };
 
-pub(super) const COMMIT_GOES_BACK: Bug = Bug {
+pub(super) const COMMIT_INDEX_DECREASES: Bug = Bug {
     name: "commit-goes-back",
     about: "A follower lets a stale or short AppendEntries decrease its commitIndex.",
     section: "figure 2",
     properties: &[Property::Monotonicity],
     seen: &["bakwc/PySyncObj#166"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.follower_commit = as_the_leader_says),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.follower_commit = commit_allowing_decrease),
 };
 
 pub(super) const COMMITS_OLDER_TERM: Bug = Bug {
@@ -62,8 +62,8 @@ pub(super) const COMMITS_OLDER_TERM: Bug = Bug {
         "canonical/raft#336",
         "microsoft/CCF#3971",
     ],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.commits_by_counting = |_, _| true),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.commits_by_counting = |_, _| true),
 };
 
 pub(super) const COMMITS_PAST_NEW_ENTRIES: Bug = Bug {
@@ -72,8 +72,8 @@ pub(super) const COMMITS_PAST_NEW_ENTRIES: Bug = Bug {
     section: "figure 2",
     properties: &[Property::CommitDurability, Property::StateMachineSafety],
     seen: &["atomix/copycat#265", "scylladb/scylladb#9965", "rabbitmq/ra#508"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.follower_commit = up_to_the_log_end),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.follower_commit = commit_up_to_log_end),
 };
 
 pub(super) const COUNTS_ENTRIES_IN_A_BYTE: Bug = Bug {
@@ -87,8 +87,8 @@ pub(super) const COUNTS_ENTRIES_IN_A_BYTE: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: Hunt::Aged,
-    plant: Plant::Driver(Driver::CountsEntriesInAByte),
+    hunted_in: BugCampaign::Aged,
+    plant: BugInjection::Driver(Driver::CountsEntriesInAByte),
 };
 
 pub(super) const COUNTS_OLD_ACKNOWLEDGEMENTS: Bug = Bug {
@@ -102,11 +102,11 @@ pub(super) const COUNTS_OLD_ACKNOWLEDGEMENTS: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: Hunt::Late,
-    plant: Plant::Rule(|rules| rules.heeds_answer = |_| true),
+    hunted_in: BugCampaign::Late,
+    plant: BugInjection::Rule(|rules| rules.heeds_answer = |_| true),
 };
 
-pub(super) const COUNTS_SEVEN_COPIES_AT_MOST: Bug = Bug {
+pub(super) const COUNTS_AT_MOST_SEVEN_REPLICAS: Bug = Bug {
     name: "counts-seven-copies-at-most",
     about: "The commit quorum is capped at four replicas, too few for more than seven nodes.",
     section: "§5.3",
@@ -117,8 +117,8 @@ pub(super) const COUNTS_SEVEN_COPIES_AT_MOST: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: Hunt::Sizes,
-    plant: Plant::Rule(|rules| rules.commit_quorum = |voters| majority(voters.min(7))),
+    hunted_in: BugCampaign::Sizes,
+    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voters| majority(voters.min(7))),
 };
 
 pub(super) const HALF_IS_A_MAJORITY_OF_COPIES: Bug = Bug {
@@ -132,8 +132,8 @@ pub(super) const HALF_IS_A_MAJORITY_OF_COPIES: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["wenweihu86/raft-java#21"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.commit_quorum = |voters| voters / 2),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voters| voters / 2),
 };
 
 pub(super) const HALF_OF_AN_EVEN_CLUSTER_COMMITS: Bug = Bug {
@@ -142,18 +142,20 @@ pub(super) const HALF_OF_AN_EVEN_CLUSTER_COMMITS: Bug = Bug {
     section: "§5.3",
     properties: &[Property::CommitDurability],
     seen: &["andrewjstone/rafter#16", "wenweihu86/raft-java#12"],
-    hunted_in: Hunt::Sizes,
-    plant: Plant::Rule(|rules| rules.commit_quorum = |voters| voters.div_ceil(2)),
+    hunted_in: BugCampaign::Sizes,
+    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voters| voters.div_ceil(2)),
 };
 
-pub(super) const HEARTBEATS_SKIP_THE_CHECK: Bug = Bug {
+pub(super) const HEARTBEATS_SKIP_PREV_LOG_CHECK: Bug = Bug {
     name: "heartbeats-skip-the-check",
     about: "A follower skips the prevLogTerm check when AppendEntries has no entries.",
     section: "§5.3",
     properties: &[Property::CommitDurability, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["cloud-software-foundation/c5#43"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.previous_matches = |view| is_heartbeat(view) || previous_matches(view)),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
+        rules.previous_matches = |view| is_heartbeat(view) || previous_matches(view)
+    }),
 };
 
 pub(super) const HEARTBEATS_TRUNCATE: Bug = Bug {
@@ -167,13 +169,13 @@ pub(super) const HEARTBEATS_TRUNCATE: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["willemt/raft#37"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| {
-        rules.splice = |view| if is_heartbeat(view) { after_the_previous(view) } else { splice(view) };
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
+        rules.splice = |view| if is_heartbeat(view) { truncate_after_prev_index(view) } else { splice(view) };
     }),
 };
 
-pub(super) const HEEDS_OLD_LEADERS: Bug = Bug {
+pub(super) const ACCEPTS_STALE_LEADER: Bug = Bug {
     name: "heeds-old-leaders",
     about: "A follower accepts AppendEntries from an earlier term.",
     section: "§5.1",
@@ -184,18 +186,18 @@ pub(super) const HEEDS_OLD_LEADERS: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["nats-io/nats-server#6951", "vesoft-inc/nebula#685"],
-    hunted_in: Hunt::Default,
-    plant: Plant::Rule(|rules| rules.heed_leader = |_| true),
+    hunted_in: BugCampaign::Default,
+    plant: BugInjection::Rule(|rules| rules.heed_leader = |_| true),
 };
 
-pub(super) const HEEDS_OLD_ORDERS_OF_ITS_LEADER: Bug = Bug {
+pub(super) const ACCEPTS_STALE_TERM_FROM_CURRENT_LEADER: Bug = Bug {
     name: "heeds-old-orders-of-its-leader",
     about: "A follower accepts requests from an earlier term if the sender is its current leader.",
     section: "§5.1",
     properties: &[Property::CommitDurability, Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &[],
-    hunted_in: Hunt::Late,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Late,
+    plant: BugInjection::Rule(|rules| {
         rules.heed_leader = |view| heed_leader(view) || view.state.leader == Some(view.from)
     }),
 };
@@ -206,8 +208,8 @@ pub(super) const KEEPS_CONFLICTING_ENTRIES: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::CommitDurability],
     seen: &[],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.splice = beyond_the_end),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.splice = append_without_overwriting),
 };
 
 pub(super) const KEEPS_CONFLICTING_TAIL: Bug = Bug {
@@ -216,20 +218,20 @@ pub(super) const KEEPS_CONFLICTING_TAIL: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching],
     seen: &["mofa-org/mofa#1151"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
         rules.splice = |view| splice(view).map(|splice| Splice { keep_tail: true, ..splice });
     }),
 };
 
-pub(super) const LEADER_BACKS_UP_ITS_OWN_LOG: Bug = Bug {
+pub(super) const LEADER_TRUNCATES_OWN_LOG: Bug = Bug {
     name: "leader-backs-up-its-own-log",
     about: "A leader truncates its own log when it decreases nextIndex after a rejection.",
     section: "§5.3",
     properties: &[Property::LeaderAppendOnly, Property::CommitDurability],
     seen: &[],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| {
         rules.back_up = |view| {
             let back_up = back_up(view);
             BackUp { cut_log_to: Some(back_up.next_index - 1), ..back_up }
@@ -248,18 +250,18 @@ pub(super) const MATCH_FROM_LOG_END: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["adjoint-io/raft#86", "adjoint-io/raft#130"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.acknowledged = |view| view.state.log.last_index()),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.acknowledged = |view| view.state.log.last_index()),
 };
 
-pub(super) const NEXT_INDEX_SINKS: Bug = Bug {
+pub(super) const NEXT_INDEX_BELOW_MATCH_INDEX: Bug = Bug {
     name: "next-index-sinks",
     about: "A stale rejection decreases nextIndex to matchIndex or below.",
     section: "§5.3",
     properties: &[Property::Monotonicity],
     seen: &["tikv/raft-rs#557", "microsoft/CCF#5630"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.back_up = to_the_hint),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.back_up = back_up_ignoring_match_index),
 };
 
 pub(super) const RESTAMPS_ENTRIES: Bug = Bug {
@@ -268,21 +270,21 @@ pub(super) const RESTAMPS_ENTRIES: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::CommitDurability],
     seen: &["Hoverbear/old-raft-rs#99"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::RestampsEntries),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::RestampsEntries),
 };
 
-pub(super) const SKIPS_PREVIOUS_CHECK: Bug = Bug {
+pub(super) const SKIPS_PREV_LOG_CHECK: Bug = Bug {
     name: "skips-previous-check",
     about: "A follower accepts AppendEntries without checking prevLogTerm.",
     section: "§5.3",
     properties: &[Property::LogMatching],
     seen: &["ktoso/akka-raft#32"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.previous_matches = |_| true),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.previous_matches = |_| true),
 };
 
-pub(super) const TAKES_AS_MANY_AS_IT_SENDS: Bug = Bug {
+pub(super) const DROPS_ENTRIES_OVER_BATCH_LIMIT: Bug = Bug {
     name: "takes-as-many-as-it-sends",
     about: "A follower drops received entries beyond its own batch limit but acknowledges them all.",
     section: "§5.3",
@@ -293,8 +295,8 @@ pub(super) const TAKES_AS_MANY_AS_IT_SENDS: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &[],
-    hunted_in: Hunt::Mixed,
-    plant: Plant::Driver(Driver::TakesAsManyAsItSends),
+    hunted_in: BugCampaign::Mixed,
+    plant: BugInjection::Driver(Driver::TakesAsManyAsItSends),
 };
 
 pub(super) const TRUNCATES_MATCHING: Bug = Bug {
@@ -308,47 +310,47 @@ pub(super) const TRUNCATES_MATCHING: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["zhebrak/raftos#26", "microsoft/CCF#5991", "lerna-stack/akka-entity-replication#152"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.splice = after_the_previous),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.splice = truncate_after_prev_index),
 };
 
 fn is_heartbeat(view: &View<'_, Command>) -> bool {
     matches!(view.message.body, Body::AppendEntries { entries: [], .. })
 }
 
-fn as_the_leader_says(view: &View<'_, Command>) -> Index {
+fn commit_allowing_decrease(view: &View<'_, Command>) -> Index {
     let Body::AppendEntries { prev_log_index, entries, leader_commit, .. } = view.message.body else {
         return 0;
     };
     leader_commit.min(prev_log_index + entries.len() as Index)
 }
 
-fn up_to_the_log_end(view: &View<'_, Command>) -> Index {
+fn commit_up_to_log_end(view: &View<'_, Command>) -> Index {
     let Body::AppendEntries { leader_commit, .. } = view.message.body else { return follower_commit(view) };
     view.state.commit_index.max(leader_commit.min(view.state.log.last_index()))
 }
 
-fn after_the_previous(view: &View<'_, Command>) -> Option<Splice> {
+fn truncate_after_prev_index(view: &View<'_, Command>) -> Option<Splice> {
     let Body::AppendEntries { prev_log_index, entries, .. } = view.message.body else { return None };
     // Entries that a snapshot covers cannot be replaced.
-    let covered = view.state.log.snapshot().last_index.saturating_sub(prev_log_index);
-    let skip = usize::try_from(covered).unwrap_or(usize::MAX).min(entries.len());
-    Some(Splice { from: prev_log_index + covered + 1, skip, keep_tail: false })
+    let compacted = view.state.log.snapshot().last_index.saturating_sub(prev_log_index);
+    let skip = usize::try_from(compacted).unwrap_or(usize::MAX).min(entries.len());
+    Some(Splice { from: prev_log_index + compacted + 1, skip, keep_tail: false })
 }
 
-fn at_the_end(view: &View<'_, Command>) -> Option<Splice> {
+fn append_at_log_end(view: &View<'_, Command>) -> Option<Splice> {
     Some(Splice { from: view.state.log.last_index() + 1, skip: 0, keep_tail: false })
         .filter(|_| !is_heartbeat(view))
 }
 
-fn beyond_the_end(view: &View<'_, Command>) -> Option<Splice> {
+fn append_without_overwriting(view: &View<'_, Command>) -> Option<Splice> {
     let Body::AppendEntries { prev_log_index, entries, .. } = view.message.body else { return None };
-    let last = view.state.log.last_index();
-    let skip = last.saturating_sub(prev_log_index) as usize;
-    (skip < entries.len()).then_some(Splice { from: last + 1, skip, keep_tail: false })
+    let last_index = view.state.log.last_index();
+    let skip = last_index.saturating_sub(prev_log_index) as usize;
+    (skip < entries.len()).then_some(Splice { from: last_index + 1, skip, keep_tail: false })
 }
 
-fn to_the_hint(view: &View<'_, Command>) -> BackUp {
+fn back_up_ignoring_match_index(view: &View<'_, Command>) -> BackUp {
     let Body::AppendEntriesReply(Verdict::Rejected { prev_log_index, conflict_index, .. }) =
         view.message.body
     else {

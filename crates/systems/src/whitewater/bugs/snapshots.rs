@@ -1,27 +1,27 @@
-//! Mistakes about snapshots (§7): which entries a snapshot covers, which state it holds, when it is durable, and what
-//! happens to the log around it.
+//! Snapshot bugs (§7): which entries a snapshot covers, which state it contains, when it is durable,
+//! and how it affects the log.
 //!
-//! How a follower installs a snapshot, and how far a snapshot reaches, are rules of the node's table. The driver
-//! captures, writes and restores the state.
+//! Snapshot installation and the snapshot's last index are decided by rules in the node's rule table.
+//! The driver captures, writes and restores the state.
 
 use crate::whitewater::Driver;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
 use whitewater_raft::message::Body;
 use whitewater_raft::rules::{Install, Splice, View, install, splice};
 
-/// This mistake violates no outcome property. The entries that the snapshot covers were committed without this node,
-/// and the sync of the next entries covers the snapshot too. Sometimes a node that has lost its snapshot must wait for
-/// a new leader.
+/// This bug violates no safety property: the entries in the snapshot were committed without this
+/// node, and the fsync of the next entries covers the snapshot too. A node that has lost its snapshot
+/// sometimes has to wait for a new leader.
 pub(super) const ACKNOWLEDGES_SNAPSHOT_BEFORE_SYNC: Bug = Bug {
     name: "acknowledges-snapshot-before-sync",
     about: "A follower acknowledges InstallSnapshot before the snapshot is durable.",
     section: "figure 2",
     properties: &[Property::PersistBeforeSend],
     seen: &["ClickHouse/ClickHouse#111339"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Driver(Driver::SnapshotsBeforeSync),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Driver(Driver::SnapshotsBeforeSync),
 };
 
 pub(super) const COMPACTS_BEFORE_SNAPSHOT: Bug = Bug {
@@ -30,18 +30,18 @@ pub(super) const COMPACTS_BEFORE_SNAPSHOT: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &["nats-io/nats-server#7043", "databendlabs/openraft#437"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Driver(Driver::CompactsBeforeSnapshot),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Driver(Driver::CompactsBeforeSnapshot),
 };
 
-pub(super) const CUTS_TAIL_APART: Bug = Bug {
+pub(super) const TRUNCATES_LOG_IN_SEPARATE_WRITE: Bug = Bug {
     name: "cuts-tail-apart",
     about: "A snapshot and its log truncation are separate writes, so a crash can keep only the snapshot.",
     section: "figure 13",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::LeaderCompleteness],
     seen: &["prisma-risk/tsoracle#260"],
-    hunted_in: Hunt::Disorder,
-    plant: Plant::Driver(Driver::CutsTailApart),
+    hunted_in: BugCampaign::Disorder,
+    plant: BugInjection::Driver(Driver::CutsTailApart),
 };
 
 pub(super) const FORGETS_SNAPSHOT_TERM: Bug = Bug {
@@ -50,8 +50,8 @@ pub(super) const FORGETS_SNAPSHOT_TERM: Bug = Bug {
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["eBay/NuRaft#668"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| rules.log_up_to_date = is_newer_than_what_is_left),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| rules.log_up_to_date = up_to_date_ignoring_snapshot),
 };
 
 pub(super) const INSTALL_DROPS_TAIL: Bug = Bug {
@@ -65,8 +65,8 @@ pub(super) const INSTALL_DROPS_TAIL: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["etcd-io/etcd#1763", "etcd-io/etcd#1837", "camunda/camunda#6092"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| {
         rules.install = |view| install(view).map(|_| Install { keep_tail: false });
     }),
 };
@@ -77,8 +77,8 @@ pub(super) const INSTALL_KEEPS_CONFLICTING_TAIL: Bug = Bug {
     section: "§7",
     properties: &[Property::LogMatching],
     seen: &["hashicorp/raft#704"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| {
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| {
         rules.install = |view| install(view).map(|_| Install { keep_tail: true });
     }),
 };
@@ -95,8 +95,8 @@ pub(super) const INSTALLS_OLD_SNAPSHOT: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["databendlabs/openraft#543"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| rules.install = whatever_comes),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| rules.install = install_any_snapshot),
 };
 
 pub(super) const MISPLACES_COVERED_ENTRIES: Bug = Bug {
@@ -105,9 +105,9 @@ pub(super) const MISPLACES_COVERED_ENTRIES: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::CommitDurability, Property::StateMachineSafety],
     seen: &["RedisLabs/raft#49"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| {
-        rules.splice = |view| after_the_snapshot(view).or_else(|| splice(view));
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| {
+        rules.splice = |view| append_after_snapshot(view).or_else(|| splice(view));
     }),
 };
 
@@ -117,29 +117,31 @@ pub(super) const MIXES_SNAPSHOTS: Bug = Bug {
     section: "figure 13",
     properties: &[Property::StateMachineSafety],
     seen: &["smg-project/smg#837"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| rules.arrived = |_, begun| begun.map_or(0, |begun| begun.arrived)),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| {
+        rules.arrived = |_, partial| partial.map_or(0, |partial| partial.arrived)
+    }),
 };
 
-/// The leader repeats a piece that the follower cannot use, until the term changes.
-pub(super) const NEVER_SENDS_A_PIECE_AGAIN: Bug = Bug {
+/// The leader keeps resending a chunk that the follower cannot use, until the term changes.
+pub(super) const NEVER_RESENDS_CHUNKS: Bug = Bug {
     name: "never-sends-a-piece-again",
     about: "A leader never resends earlier snapshot chunks, even if the follower lost them in a restart.",
     section: "figure 13",
     properties: &[Property::Progress],
     seen: &["logcabin/logcabin#174"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| rules.resume_at = u32::max),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| rules.resume_at = u32::max),
 };
 
-pub(super) const RESTORES_ONLY_ITS_OWN: Bug = Bug {
+pub(super) const RESTORES_ONLY_OWN_SNAPSHOTS: Bug = Bug {
     name: "restores-only-its-own",
     about: "On restart, a node that takes no snapshots does not restore one it received from a leader.",
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &[],
-    hunted_in: Hunt::Mixed,
-    plant: Plant::Driver(Driver::RestoresOnlyItsOwn),
+    hunted_in: BugCampaign::Mixed,
+    plant: BugInjection::Driver(Driver::RestoresOnlyItsOwn),
 };
 
 pub(super) const RESTORES_NOTHING_AT_START: Bug = Bug {
@@ -148,8 +150,8 @@ pub(super) const RESTORES_NOTHING_AT_START: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &["fluree/raft#6"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Driver(Driver::RestoresNothingAtStart),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Driver(Driver::RestoresNothingAtStart),
 };
 
 pub(super) const SENDS_NEWER_STATE: Bug = Bug {
@@ -158,8 +160,8 @@ pub(super) const SENDS_NEWER_STATE: Bug = Bug {
     section: "§7",
     properties: &[Property::StateMachineSafety],
     seen: &["deventlab/d-engine#418"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Driver(Driver::SendsNewerState),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Driver(Driver::SendsNewerState),
 };
 
 pub(super) const SNAPSHOT_COVERS_UNAPPLIED: Bug = Bug {
@@ -168,8 +170,8 @@ pub(super) const SNAPSHOT_COVERS_UNAPPLIED: Bug = Bug {
     section: "§7",
     properties: &[Property::CommitDurability, Property::StateMachineSafety],
     seen: &["etcd-io/etcd#8091"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Rule(|rules| rules.snapshot_up_to = |state| state.log.last_index()),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Rule(|rules| rules.snapshot_up_to = |state| state.log.last_index()),
 };
 
 pub(super) const SNAPSHOT_WITHOUT_SESSIONS: Bug = Bug {
@@ -178,25 +180,29 @@ pub(super) const SNAPSHOT_WITHOUT_SESSIONS: Bug = Bug {
     section: "§8",
     properties: &[Property::ExactlyOnce, Property::StateMachineSafety, Property::Linearizability],
     seen: &["KanishJebaMathewM/Truxify#15677"],
-    hunted_in: Hunt::Snapshots,
-    plant: Plant::Driver(Driver::SnapshotsWithoutSessions),
+    hunted_in: BugCampaign::Snapshots,
+    plant: BugInjection::Driver(Driver::SnapshotsWithoutSessions),
 };
 
-fn whatever_comes(view: &View<'_, Command>) -> Option<Install> {
+fn install_any_snapshot(view: &View<'_, Command>) -> Option<Install> {
     let Body::InstallSnapshot(snapshot) = view.message.body else { return None };
-    let follows = view.state.log.term_at(snapshot.last_index) == Some(snapshot.last_term);
-    Some(Install { keep_tail: follows })
+    let matches_log = view.state.log.term_at(snapshot.last_index) == Some(snapshot.last_term);
+    Some(Install { keep_tail: matches_log })
 }
 
-fn is_newer_than_what_is_left(view: &View<'_, Command>) -> bool {
+fn up_to_date_ignoring_snapshot(view: &View<'_, Command>) -> bool {
     let Body::RequestVote { last_log_index, last_log_term } = view.message.body else { return false };
     let log = &view.state.log;
     let last_term = log.get(log.last_index()).map_or(0, |entry| entry.term);
     (last_log_term, last_log_index) >= (last_term, log.last_index())
 }
 
-fn after_the_snapshot(view: &View<'_, Command>) -> Option<Splice> {
+fn append_after_snapshot(view: &View<'_, Command>) -> Option<Splice> {
     let Body::AppendEntries { prev_log_index, entries: [_, ..], .. } = view.message.body else { return None };
-    let covered = view.state.log.snapshot().last_index;
-    (prev_log_index < covered).then_some(Splice { from: covered + 1, skip: 0, keep_tail: false })
+    let snapshot_index = view.state.log.snapshot().last_index;
+    (prev_log_index < snapshot_index).then_some(Splice {
+        from: snapshot_index + 1,
+        skip: 0,
+        keep_tail: false,
+    })
 }

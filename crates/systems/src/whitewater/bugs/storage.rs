@@ -1,11 +1,11 @@
-//! Mistakes about the disk (figure 2, "persistent state"): what is durable when a message is sent, and what a node
-//! believes after a restart.
+//! Persistence bugs (figure 2, "persistent state"): what is durable when a message is sent, and what
+//! a node recovers after a restart.
 //!
-//! All but one are mistakes of the driver: the node asks for the right effects, and the driver carries them out in
-//! another way. They show only if a node crashes at the right moment.
+//! All but one are driver bugs: the node requests the right effects, but the driver executes them
+//! incorrectly. They show up only if a node crashes at the right moment.
 
 use crate::whitewater::Driver;
-use crate::whitewater::bugs::{Bug, Hunt, Plant};
+use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 
 pub(super) const ACCEPTS_TORN_RECORD: Bug = Bug {
@@ -14,8 +14,8 @@ pub(super) const ACCEPTS_TORN_RECORD: Bug = Bug {
     section: "figure 2",
     properties: &[Property::LogMatching, Property::StateMachineSafety],
     seen: &["hashicorp/raft-wal#10"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::AcceptsTornRecords),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::AcceptsTornRecords),
 };
 
 pub(super) const APPLIES_LOG_AT_START: Bug = Bug {
@@ -24,8 +24,8 @@ pub(super) const APPLIES_LOG_AT_START: Bug = Bug {
     section: "figure 2",
     properties: &[Property::StateMachineSafety],
     seen: &["goraft/raft#69"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::AppliesLogAtStart),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::AppliesLogAtStart),
 };
 
 pub(super) const COUNTS_UNSYNCED_SELF: Bug = Bug {
@@ -34,8 +34,8 @@ pub(super) const COUNTS_UNSYNCED_SELF: Bug = Bug {
     section: "thesis §10.2.1",
     properties: &[Property::CommitDurability, Property::AcknowledgedMeansKept],
     seen: &["deventlab/d-engine#329"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Rule(|rules| rules.own_match_index = |state, _| state.log.last_index()),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Rule(|rules| rules.own_match_index = |state, _| state.log.last_index()),
 };
 
 pub(super) const FORGETS_LOG: Bug = Bug {
@@ -50,8 +50,8 @@ pub(super) const FORGETS_LOG: Bug = Bug {
         Property::AcknowledgedMeansKept,
     ],
     seen: &["tikv/tikv#994", "yugabyte/yugabyte-db#32875", "cloud-software-foundation/c5#263"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::EntriesBeforeSync),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::EntriesBeforeSync),
 };
 
 pub(super) const FORGETS_VOTE: Bug = Bug {
@@ -60,8 +60,8 @@ pub(super) const FORGETS_VOTE: Bug = Bug {
     section: "figure 2",
     properties: &[Property::PersistBeforeSend, Property::OneVoteATerm, Property::ElectionSafety],
     seen: &["robustmq/robustmq#2039", "NodeDB-Lab/nodedb#161"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::VotesBeforeSync),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::VotesBeforeSync),
 };
 
 pub(super) const IGNORES_WRITE_ERRORS: Bug = Bug {
@@ -70,8 +70,8 @@ pub(super) const IGNORES_WRITE_ERRORS: Bug = Bug {
     section: "figure 2",
     properties: &[Property::PersistBeforeSend, Property::CommitDurability, Property::AcknowledgedMeansKept],
     seen: &["dotnet/dotNext#100", "deventlab/d-engine#404"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::IgnoresWriteErrors),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::IgnoresWriteErrors),
 };
 
 pub(super) const NEVER_STORES_VOTE: Bug = Bug {
@@ -80,8 +80,8 @@ pub(super) const NEVER_STORES_VOTE: Bug = Bug {
     section: "figure 2",
     properties: &[Property::PersistBeforeSend, Property::OneVoteATerm, Property::ElectionSafety],
     seen: &["stateIs0/lu-raft-kv#33", "bakwc/PySyncObj#84"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::NeverStoresVote),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::NeverStoresVote),
 };
 
 pub(super) const RESURRECTS_TRUNCATED: Bug = Bug {
@@ -90,8 +90,8 @@ pub(super) const RESURRECTS_TRUNCATED: Bug = Bug {
     section: "§5.3",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::LeaderCompleteness],
     seen: &["etcd-io/etcd#22442"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::ResurrectsTruncated),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::ResurrectsTruncated),
 };
 
 pub(super) const SKIPS_REPLAY: Bug = Bug {
@@ -100,8 +100,8 @@ pub(super) const SKIPS_REPLAY: Bug = Bug {
     section: "figure 2",
     properties: &[Property::StateMachineSafety],
     seen: &["MartinKalema/horizontal-scaling-convex#145"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::SkipsReplay),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::SkipsReplay),
 };
 
 pub(super) const SYNC_COVERS_LATER_WRITES: Bug = Bug {
@@ -110,16 +110,16 @@ pub(super) const SYNC_COVERS_LATER_WRITES: Bug = Bug {
     section: "thesis §10.2.1",
     properties: &[Property::CommitDurability, Property::AcknowledgedMeansKept],
     seen: &["etcd-io/etcd#1809"],
-    hunted_in: Hunt::Small,
-    plant: Plant::Driver(Driver::SyncCoversLaterWrites),
+    hunted_in: BugCampaign::Small,
+    plant: BugInjection::Driver(Driver::SyncCoversLaterWrites),
 };
 
-pub(super) const WRITES_ENTRIES_APART: Bug = Bug {
+pub(super) const WRITES_ENTRIES_SEPARATELY: Bug = Bug {
     name: "writes-entries-apart",
     about: "Entries are written separately under one fsync, so a crash can leave a hole in the log.",
     section: "figure 2",
     properties: &[Property::LogMatching, Property::StateMachineSafety, Property::LeaderCompleteness],
     seen: &[],
-    hunted_in: Hunt::Disorder,
-    plant: Plant::Driver(Driver::WritesEntriesApart),
+    hunted_in: BugCampaign::Disorder,
+    plant: BugInjection::Driver(Driver::WritesEntriesApart),
 };

@@ -1,7 +1,7 @@
-//! The storage and the state machine of the service adapter. The node owns them, but the simulator's effects are only
-//! lent for one step. So both record their calls, and the adapter replays those in order.
+//! The service adapter's storage and state machine. The node owns them, but the simulator's effects
+//! are only borrowed for one step, so both record their calls and the adapter replays them in order.
 
-use crate::whitewater::members::{command_for, members, members_in, shown};
+use crate::whitewater::members::{decode_members, encode_members, from_membership, to_membership};
 use std::cell::RefCell;
 use std::rc::Rc;
 use whitewater_check::membership::Membership;
@@ -9,16 +9,16 @@ use whitewater_check::types::{Command, Entry, Index, NodeId};
 use whitewater_raft::service::{
     self as raft, BoxError, LogEntry, Payload, Saved, SavedSnapshot, StateMachine, Storage, Update,
 };
-use whitewater_scenario::chance::mix;
+use whitewater_scenario::draws::mix;
+use whitewater_sim::contract_types::HardState;
 use whitewater_sim::replica::StartState;
-use whitewater_sim::words::HardState;
 
 /// The number of 8-byte words in the data of a snapshot.
 pub(super) const SNAPSHOT_WORDS: u64 = 8;
 
-/// A call of the node.
+/// A call from the node to its storage or state machine.
 #[derive(Debug)]
-pub(super) enum Call {
+pub(super) enum RecordedCall {
     Write {
         hard_state: Option<HardState>,
         snapshot: Option<Box<SavedSnapshot>>,
@@ -30,22 +30,22 @@ pub(super) enum Call {
     Restore(Vec<u8>),
 }
 
-pub(super) type Calls = Rc<RefCell<Vec<Call>>>;
+pub(super) type CallLog = Rc<RefCell<Vec<RecordedCall>>>;
 
 #[derive(Debug)]
-pub(super) struct Disk {
-    pub(super) calls: Calls,
+pub(super) struct RecordingStorage {
+    pub(super) calls: CallLog,
     pub(super) saved: Saved<Command>,
 }
 
 #[derive(Debug)]
-pub(super) struct Machine {
-    pub(super) calls: Calls,
+pub(super) struct RecordingStateMachine {
+    pub(super) calls: CallLog,
     /// Differs between nodes and changes with each command, so that no two snapshots have the same data.
     pub(super) salt: u64,
 }
 
-impl Storage<Command> for Disk {
+impl Storage<Command> for RecordingStorage {
     fn load(&mut self) -> Result<Saved<Command>, BoxError> {
         Ok(std::mem::take(&mut self.saved))
     }
@@ -55,9 +55,10 @@ impl Storage<Command> for Disk {
             term: state.current_term,
             vote: state.voted_for.map(|node| NodeId(node.0)),
         });
-        let suffix =
-            update.truncate_from().map(|from| (from, update.entries().map(|(_, it)| entry(it)).collect()));
-        self.calls.borrow_mut().push(Call::Write {
+        let suffix = update
+            .truncate_from()
+            .map(|from| (from, update.entries().map(|(_, log_entry)| to_sim_entry(log_entry)).collect()));
+        self.calls.borrow_mut().push(RecordedCall::Write {
             hard_state,
             snapshot: update.snapshot().cloned().map(Box::new),
             suffix,
@@ -66,76 +67,87 @@ impl Storage<Command> for Disk {
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
-        self.calls.borrow_mut().push(Call::Sync);
+        self.calls.borrow_mut().push(RecordedCall::Sync);
         Ok(())
     }
 }
 
-impl StateMachine for Machine {
+impl StateMachine for RecordingStateMachine {
     type Command = Command;
     type Output = Command;
 
     fn apply(&mut self, index: Index, command: &Command) -> Command {
-        self.calls.borrow_mut().push(Call::Apply(index, *command));
+        self.calls.borrow_mut().push(RecordedCall::Apply(index, *command));
         self.salt = mix(self.salt, index);
         *command
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        self.calls.borrow_mut().push(Call::Capture);
+        self.calls.borrow_mut().push(RecordedCall::Capture);
         (0..SNAPSHOT_WORDS).flat_map(|word| mix(self.salt, word).to_le_bytes()).collect()
     }
 
     fn restore(&mut self, data: &[u8]) -> Result<(), BoxError> {
-        self.calls.borrow_mut().push(Call::Restore(data.to_vec()));
+        self.calls.borrow_mut().push(RecordedCall::Restore(data.to_vec()));
         Ok(())
     }
 }
 
-/// An entry as the checks see it.
-pub(super) fn entry(entry: &LogEntry<Command>) -> Entry {
-    let command = entry.command.as_ref().and_then(|payload| match payload {
+/// Converts an entry to the form that the checkers see.
+pub(super) fn to_sim_entry(to_sim_entry: &LogEntry<Command>) -> Entry {
+    let command = to_sim_entry.command.as_ref().and_then(|payload| match payload {
         Payload::Command(command) => Some(*command),
-        Payload::Members(members) => command_for(members),
+        Payload::Members(members) => encode_members(members),
         _ => None,
     });
-    Entry { term: entry.term, command }
+    Entry { term: to_sim_entry.term, command }
 }
 
 /// The bytes that are attached to a captured state: the snapshot's data, and then its configuration.
-pub(super) fn attachment(snapshot: &SavedSnapshot) -> Vec<u8> {
-    snapshot.data.iter().copied().chain(shown(&snapshot.members).to_bytes().into_iter().flatten()).collect()
+pub(super) fn snapshot_attachment(snapshot: &SavedSnapshot) -> Vec<u8> {
+    snapshot
+        .data
+        .iter()
+        .copied()
+        .chain(to_membership(&snapshot.members).to_bytes().into_iter().flatten())
+        .collect()
 }
 
-/// What the storage holds at a start. `attached` belongs to its snapshot, and `initial` is the snapshot at index 0.
+/// Rebuilds the stored state at startup. `attached` is the snapshot's attachment, and `initial_members` is the
+/// membership at index 0.
 pub(super) fn recover(
-    boot: &StartState<'_>,
+    start_state: &StartState<'_>,
     attached: Option<&[u8]>,
-    initial: raft::Members,
+    initial_members: raft::Members,
 ) -> Saved<Command> {
     let mut saved = Saved::default();
     saved.hard_state = raft::HardState {
-        current_term: boot.hard_state.term,
-        voted_for: boot.hard_state.vote.map(|node| raft::NodeId(node.0)),
+        current_term: start_state.hard_state.term,
+        voted_for: start_state.hard_state.vote.map(|node| raft::NodeId(node.0)),
     };
     let mut snapshot = SavedSnapshot::default();
     (snapshot.last_index, snapshot.last_term, snapshot.members) =
-        (boot.snapshot.last_index, boot.snapshot.last_term, initial);
+        (start_state.snapshot.last_index, start_state.snapshot.last_term, initial_members);
     if let Some((data, configuration)) =
         attached.and_then(|bytes| bytes.split_at_checked(8 * SNAPSHOT_WORDS as usize))
     {
         snapshot.data = data.to_vec();
-        snapshot.members = Membership::of_bytes(configuration).map_or(initial, members);
+        snapshot.members = Membership::from_bytes(configuration).map_or(initial_members, from_membership);
     }
-    (snapshot.node, snapshot.checksum) = (Some(raft::NodeId(boot.node.0)), snapshot.compute_checksum());
+    (snapshot.node, snapshot.checksum) =
+        (Some(raft::NodeId(start_state.node.0)), snapshot.compute_checksum());
     // On an empty disk, the node stores the initial voters itself.
-    let is_empty = attached.is_none() && boot.log.is_empty() && boot.hard_state == HardState::default();
+    let is_empty =
+        attached.is_none() && start_state.log.is_empty() && start_state.hard_state == HardState::default();
     saved.snapshot = (!is_empty).then_some(snapshot);
-    let payload = |command| {
-        members_in(command).map_or(Payload::Command(command), |members| Payload::Members(Box::new(members)))
+    let to_payload = |command| {
+        decode_members(command)
+            .map_or(Payload::Command(command), |members| Payload::Members(Box::new(members)))
     };
-    let entries =
-        boot.log.iter().map(|entry| LogEntry { term: entry.term, command: entry.command.map(payload) });
-    saved.entries = (boot.snapshot.last_index + 1..).zip(entries).collect();
+    let entries = start_state
+        .log
+        .iter()
+        .map(|entry| LogEntry { term: entry.term, command: entry.command.map(to_payload) });
+    saved.entries = (start_state.snapshot.last_index + 1..).zip(entries).collect();
     saved
 }

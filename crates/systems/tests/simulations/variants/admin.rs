@@ -13,12 +13,14 @@ impl Node {
         let mut members = self.log.configuration(Index::MAX).1;
         if self.has(Variant::ConfigurationOnCommit) {
             // A leader appends a configuration only after it has committed the previous one.
-            self.decide(self.log.configurations.iter().rev().nth(1).map_or(0, |(index, _)| *index));
-            let latest = std::mem::replace(&mut members, self.log.configuration(self.decided).1);
-            Variant::ConfigurationOnCommit.deviates_if(members != latest);
+            self.advance_known_commit(
+                self.log.configurations.iter().rev().nth(1).map_or(0, |(index, _)| *index),
+            );
+            let latest = std::mem::replace(&mut members, self.log.configuration(self.known_commit).1);
+            Variant::ConfigurationOnCommit.record_deviation_if(members != latest);
         }
-        if std::mem::replace(&mut self.members, members) != members && !self.leads() {
-            (self.role, self.poll) = (Role::Follower, None);
+        if std::mem::replace(&mut self.members, members) != members && !self.is_leader() {
+            (self.role, self.pre_vote_step) = (Role::Follower, None);
         }
     }
 
@@ -34,66 +36,74 @@ impl Node {
         self.log.configuration(Index::MAX).0 > self.commit || self.members.is_joint()
     }
 
-    pub(super) fn start_change(&mut self, wanted: Membership, io: &mut Io<'_>) {
-        if !self.accepts_entries() || self.is_changing() || self.leadership.wanted.is_some() {
+    pub(super) fn start_change(&mut self, target: Membership, io: &mut Io<'_>) {
+        if !self.accepts_entries() || self.is_changing() || self.leader_state.pending_membership.is_some() {
             return io.change_refused();
         }
-        self.leadership.wanted = Some(wanted);
-        if self.log.last_index() < self.leadership.first {
+        self.leader_state.pending_membership = Some(target);
+        if self.log.last_index() < self.leader_state.first_index {
             self.append(None, io);
         }
     }
 
     pub(super) fn continue_change(&mut self, io: &mut Io<'_>) {
-        if !self.leads() || self.log.configuration(Index::MAX).0 > self.commit {
+        if !self.is_leader() || self.log.configuration(Index::MAX).0 > self.commit {
             return;
         }
-        let is_established = self.commit >= self.leadership.first;
-        if self.leadership.wanted.take_if(|wanted| is_established && *wanted == self.members).is_some() {
+        let has_committed_in_term = self.commit >= self.leader_state.first_index;
+        if self
+            .leader_state
+            .pending_membership
+            .take_if(|target| has_committed_in_term && *target == self.members)
+            .is_some()
+        {
             io.members_changed(self.members);
         }
         if !self.is_voter(self.id) {
             if !self.has(Variant::LearnerLeads) || self.members.learners & self.id.bit() == 0 {
-                return self.leave(io);
+                return self.step_down_after_removal(io);
             }
-            Variant::LearnerLeads.deviates_if(self.commit > self.log.configuration(self.commit).0 + 3);
+            Variant::LearnerLeads
+                .record_deviation_if(self.commit > self.log.configuration(self.commit).0 + 3);
         }
-        if is_established && let Some(next) = self.next_configuration() {
+        if has_committed_in_term && let Some(next) = self.next_configuration() {
             self.append(next.to_command(), io);
         }
     }
 
     fn next_configuration(&self) -> Option<Membership> {
-        let now = self.members;
-        if now.is_joint() {
-            return Some(Membership { outgoing: 0, ..now });
+        let current = self.members;
+        if current.is_joint() {
+            return Some(Membership { outgoing: 0, ..current });
         }
-        let wanted = self.leadership.wanted?;
-        let new = wanted.voters & !now.everybody();
-        if self.has(Variant::LearnerFirst) && new != 0 {
-            Variant::LearnerFirst.deviates_if(true);
-            return Some(Membership { learners: now.learners | new, ..now });
+        let target = self.leader_state.pending_membership?;
+        let new_voters = target.voters & !current.all_nodes();
+        if self.has(Variant::LearnerFirst) && new_voters != 0 {
+            Variant::LearnerFirst.record_deviation_if(true);
+            return Some(Membership { learners: current.learners | new_voters, ..current });
         }
-        let is_direct = (wanted.voters ^ now.voters).count_ones() <= u32::from(self.options.single_changes);
-        Some(Membership { outgoing: if is_direct { 0 } else { now.voters }, ..wanted })
+        let skips_joint_consensus =
+            (target.voters ^ current.voters).count_ones() <= u32::from(self.options.single_changes);
+        Some(Membership { outgoing: if skips_joint_consensus { 0 } else { current.voters }, ..target })
     }
 
-    fn leave(&mut self, io: &mut Io<'_>) {
+    fn step_down_after_removal(&mut self, io: &mut Io<'_>) {
         self.broadcast(io);
         let successor = self.peers().find(|&peer| self.is_voter(peer) && self.is_caught_up(peer));
         if let Some(successor) = successor.filter(|_| self.has(Variant::TransferOnRemoval)) {
-            Variant::TransferOnRemoval.deviates_if(true);
+            Variant::TransferOnRemoval.record_deviation_if(true);
             self.send(successor, Body::TimeoutNow, io);
         }
         self.step_down(io);
     }
 
     fn is_caught_up(&self, peer: NodeId) -> bool {
-        self.leadership.peers[peer.slot()].matched == self.log.last_index()
+        self.leader_state.peers[peer.slot()].match_index == self.log.last_index()
     }
 
     pub(super) fn start_transfer(&mut self, to: NodeId, io: &mut Io<'_>) {
-        let is_busy = !self.accepts_entries() || self.is_changing() || self.leadership.wanted.is_some();
+        let is_busy =
+            !self.accepts_entries() || self.is_changing() || self.leader_state.pending_membership.is_some();
         if is_busy || to == self.id || !self.is_voter(to) {
             return io.transferred(to, Transferred::Refused);
         }
@@ -105,11 +115,11 @@ impl Node {
         if self.transfer.is_none_or(|(target, _)| target != peer) || !self.is_caught_up(peer) {
             return;
         }
-        self.leadership.sent_timeout_now = true;
+        self.leader_state.sent_timeout_now = true;
         let term = if self.has(Variant::TermlessTimeoutNow) { 0 } else { self.term };
         io.send(peer, &Message { term, body: Body::TimeoutNow, ..Message::default() });
         if self.has(Variant::StepsDownOnTransfer) {
-            Variant::StepsDownOnTransfer.deviates_if(true);
+            Variant::StepsDownOnTransfer.record_deviation_if(true);
             self.step_down(io);
         }
     }

@@ -78,7 +78,7 @@ impl Variant {
     }
 
     /// Records a deviation if `differs`: the node does something that a textbook node would not do.
-    pub(super) fn deviates_if(self, differs: bool) {
+    pub(super) fn record_deviation_if(self, differs: bool) {
         if differs {
             DEVIATED.set(DEVIATED.get() | self.bit());
         }

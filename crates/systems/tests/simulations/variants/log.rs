@@ -1,4 +1,4 @@
-//! A log in memory, with its configurations.
+//! An in-memory log that also tracks its configuration entries.
 
 use super::message::Position;
 use whitewater_check::membership::Membership;
@@ -32,7 +32,7 @@ impl Log {
         (self.entries.last().map_or(self.base.0, |entry| entry.term), self.last_index())
     }
 
-    pub(super) fn after(&self, index: Index) -> &[Entry] {
+    pub(super) fn entries_after(&self, index: Index) -> &[Entry] {
         &self.entries[(index - self.base.1) as usize..]
     }
 
@@ -49,17 +49,22 @@ impl Log {
 
     /// The last configuration at or before `index`, and its own index.
     pub(super) fn configuration(&self, index: Index) -> (Index, Membership) {
-        *self.configurations.iter().rfind(|(at, _)| *at <= index).expect("the index is not compacted")
+        *self
+            .configurations
+            .iter()
+            .rfind(|(config_index, _)| *config_index <= index)
+            .expect("the index is not compacted")
     }
 
-    pub(super) fn replace(&mut self, from: Index, entries: &[Entry]) {
+    pub(super) fn replace_suffix(&mut self, from: Index, entries: &[Entry]) {
         self.entries.truncate((from - self.base.1 - 1) as usize);
         self.entries.extend(entries);
         self.configurations.retain(|(index, _)| *index < from);
-        let added =
-            (from..).zip(entries).filter_map(|(index, entry)| Some((index, Membership::of(entry.command?)?)));
+        let added = (from..)
+            .zip(entries)
+            .filter_map(|(index, entry)| Some((index, Membership::from_command(entry.command?)?)));
         self.configurations.extend(added);
-        self.changed_from = Some(self.changed_from.map_or(from, |known| known.min(from)));
+        self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
     }
 
     pub(super) fn compact(&mut self, index: Index) {

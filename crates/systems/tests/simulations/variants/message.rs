@@ -1,4 +1,4 @@
-//! The messages of the variants, and how the checks see them.
+//! The variant node's messages, and their summaries for the checkers.
 
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Command, Entry, Index, Nanos, Term};
@@ -7,9 +7,9 @@ use whitewater_sim::contract_types::Snapshot;
 /// The term and index of an entry, ordered by which log is more up to date.
 pub(super) type Position = (Term, Index);
 
-/// When a request was sent. Its reply repeats this.
+/// When a request was sent. The reply echoes it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Stamp {
+pub(super) struct SendTime {
     pub(super) step: u32,
     pub(super) clock: Nanos,
 }
@@ -17,7 +17,7 @@ pub(super) struct Stamp {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Message {
     pub(super) term: Term,
-    pub(super) stamp: Stamp,
+    pub(super) sent_at: SendTime,
     pub(super) body: Body,
 }
 
@@ -35,7 +35,7 @@ pub(super) enum Body {
         entries: Vec<Entry>,
         commit: Index,
     },
-    Install(Snapshot),
+    InstallSnapshot(Snapshot),
     Accepted {
         index: Index,
         commit: Index,
@@ -72,7 +72,7 @@ impl Message {
                     None,
                 )
             }
-            Body::Install(Snapshot { last_index, .. }) => {
+            Body::InstallSnapshot(Snapshot { last_index, .. }) => {
                 (MessageInfo { prev_log_index: last_index, ..info(Kind::InstallSnapshot, None) }, None)
             }
             Body::Accepted { index, .. } => (

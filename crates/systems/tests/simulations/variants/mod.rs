@@ -69,12 +69,12 @@ fn extra_seeds() -> u64 {
 }
 
 /// Runs a plan, and describes its failure if it has one.
-fn failure(plan: Plan, variants: &[Variant]) -> Option<String> {
+fn run_for_failure(plan: Plan, variants: &[Variant]) -> Option<String> {
     let verdict =
         Simulation::<Options>::new().run(plan, &Settings::default()).expect("the plan is supported");
     let unmet = verdict.expected.iter().find(|expected| !expected.held && !expected.over_seeds);
     (verdict.outcome() != Outcome::Held || unmet.is_some()).then(|| {
-        let finding = verdict.found().next().or(verdict.stalled.as_ref());
+        let finding = verdict.violations().next().or(verdict.stalled.as_ref());
         format!("{variants:?}, {} seed {}: {finding:?} {unmet:?}", verdict.scenario, verdict.seed)
     })
 }
@@ -84,20 +84,23 @@ fn correct_variants_deviate_and_pass_the_campaigns() {
     let seeds = extra_seeds();
     let campaigns = CAMPAIGNS.map(|name| load(&format!("campaign/{name}.json")));
     let mut failures = vec![];
-    for (number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
+    for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
         DEVIATED.set(0);
-        let first = number * 1_000_000;
-        let mut run =
-            |campaign, seed| failures.extend(failure(plan(campaign, first + seed, variants), variants));
+        let first_seed = variant_number * 1_000_000;
+        let mut run = |campaign, seed| {
+            failures.extend(run_for_failure(plan(campaign, first_seed + seed, variants), variants))
+        };
         for seed in 0..seeds {
-            let others = &campaigns[1..];
+            let other_campaigns = &campaigns[1..];
             run(&campaigns[0], seed);
-            run(&others[(number + seed) as usize % others.len()], seed);
+            run(&other_campaigns[(variant_number + seed) as usize % other_campaigns.len()], seed);
         }
         // A pass says nothing about a variant that never deviated, so a rare one gets more seeds.
-        let idle = || variants.iter().find(|variant| DEVIATED.get() & variant.bit() == 0);
-        (seeds..seeds + 200).take_while(|_| idle().is_some()).for_each(|seed| run(&campaigns[0], seed));
-        failures.extend(idle().map(|variant| format!("{variant:?} never deviated")));
+        let not_yet_deviated = || variants.iter().find(|variant| DEVIATED.get() & variant.bit() == 0);
+        (seeds..seeds + 200)
+            .take_while(|_| not_yet_deviated().is_some())
+            .for_each(|seed| run(&campaigns[0], seed));
+        failures.extend(not_yet_deviated().map(|variant| format!("{variant:?} never deviated")));
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
 }
@@ -106,9 +109,10 @@ fn correct_variants_deviate_and_pass_the_campaigns() {
 fn correct_variants_recover_despite_permanent_faults() {
     let mut failures = vec![];
     for campaign in PERMANENT_FAULTS.map(load) {
-        for (number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
-            let seeds = (0..extra_seeds() + 3).map(|seed| number * 1_000_000 + seed);
-            failures.extend(seeds.filter_map(|seed| failure(plan(&campaign, seed, variants), variants)));
+        for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
+            let seeds = (0..extra_seeds() + 3).map(|seed| variant_number * 1_000_000 + seed);
+            failures
+                .extend(seeds.filter_map(|seed| run_for_failure(plan(&campaign, seed, variants), variants)));
         }
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
@@ -120,7 +124,9 @@ fn permanent_faults_leave_a_quorum_in_many_runs_but_not_all() {
     for name in PERMANENT_FAULTS {
         let campaign = load(name);
         let run = |seed| Simulation::<Options>::new().run(plan(&campaign, seed, &[]), &Settings::default());
-        let excused = (1..=60).filter(|&seed| run(seed).expect("it is supported").excuse().is_some()).count();
+        let excused = (1..=60)
+            .filter(|&seed| run(seed).expect("it is supported").liveness_skip_reason().is_some())
+            .count();
         assert!((1..40).contains(&excused), "{name}: {excused}");
     }
 }
@@ -134,7 +140,7 @@ fn downtime_does_not_count_against_a_leader_that_resumes() {
         { "at": "2s", "do": { "isolate": { "node": "n1" } }, "for": "1s" }] }"#;
     let (scenario, variants) = (Scenario::parse("a.json", text).unwrap(), [Variant::ResumesLeadership]);
     DEVIATED.set(0);
-    assert_eq!(failure(plan(&scenario, 1, &variants), &variants), None);
+    assert_eq!(run_for_failure(plan(&scenario, 1, &variants), &variants), None);
     assert_eq!(DEVIATED.get(), Variant::ResumesLeadership.bit());
 }
 
@@ -143,17 +149,17 @@ fn no_deviation_is_recorded_without_a_variant() {
     let campaign = load("campaign/combined.json");
     DEVIATED.set(0);
     for seed in 1..=2 {
-        assert_eq!(failure(plan(&campaign, seed, &[]), &[]), None);
+        assert_eq!(run_for_failure(plan(&campaign, seed, &[]), &[]), None);
     }
     assert_eq!(DEVIATED.get(), 0);
 }
 
-/// Reading at the applied index is safe only as long as followers show clients nothing newer.
+/// Reading at the applied index is safe only if followers never expose newer state to clients.
 #[test]
 fn an_unsafe_combination_of_variants_fails() {
     let campaign = load("campaign/combined.json");
     let variants = [Variant::BackgroundApply, Variant::FollowerReads, Variant::ForwardedWrites];
-    let failure = (1..=100).find_map(|seed| failure(plan(&campaign, seed, &variants), &variants));
+    let failure = (1..=100).find_map(|seed| run_for_failure(plan(&campaign, seed, &variants), &variants));
     let failure = failure.expect("a stale read is found");
     assert!(
         ["FreshReads", "LogOrder", "Linearizability"].iter().any(|name| failure.contains(name)),
@@ -162,7 +168,7 @@ fn an_unsafe_combination_of_variants_fails() {
 }
 
 #[test]
-fn the_manual_lists_every_variant() {
+fn manual_lists_every_variant() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/variations.md");
     let manual = std::fs::read_to_string(path).expect("the page exists");
     for variant in ALL {

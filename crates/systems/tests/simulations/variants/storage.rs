@@ -2,7 +2,7 @@
 
 use super::catalog::Variant;
 use super::log::Log;
-use super::message::{Body, Message, Stamp};
+use super::message::{Body, Message, SendTime};
 use super::node::{Io, Node};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
@@ -15,7 +15,7 @@ impl Node {
     }
 
     pub(super) fn persist_entries(&mut self, from: Index, entries: &[Entry], io: &mut Io<'_>) {
-        self.log.replace(from, entries);
+        self.log.replace_suffix(from, entries);
         self.storage.dirty = true;
         io.write(None, Some((from, entries)));
     }
@@ -26,7 +26,7 @@ impl Node {
         }
         let written = (self.term, self.log.last_index());
         if self.has(Variant::AsyncStorage) {
-            self.storage.syncs.push_back((written, vec![]));
+            self.storage.pending_syncs.push_back((written, vec![]));
             io.sync_async(0);
         } else {
             self.storage.durable = written;
@@ -34,8 +34,8 @@ impl Node {
         }
     }
 
-    pub(super) fn synced(&mut self, io: &mut Io<'_>) {
-        let (written, messages) = self.storage.syncs.pop_front().expect("a sync is pending");
+    pub(super) fn on_sync_complete(&mut self, io: &mut Io<'_>) {
+        let (written, messages) = self.storage.pending_syncs.pop_front().expect("a sync is pending");
         self.storage.durable = written;
         for (to, message) in messages {
             io.send(to, &message);
@@ -43,25 +43,26 @@ impl Node {
     }
 
     pub(super) fn send(&mut self, to: NodeId, body: Body, io: &mut Io<'_>) {
-        self.reply(to, Stamp { step: io.step(), clock: io.clock() }, body, io);
+        self.reply(to, SendTime { step: io.step(), clock: io.clock() }, body, io);
     }
 
-    pub(super) fn reply(&mut self, to: NodeId, stamp: Stamp, body: Body, io: &mut Io<'_>) {
+    pub(super) fn reply(&mut self, to: NodeId, sent_at: SendTime, body: Body, io: &mut Io<'_>) {
         self.sync(io);
-        let is_promise = !self.leads()
+        let needs_durability = !self.is_leader()
             && !matches!(body, Body::VoteReply(false) | Body::Rejected { .. } | Body::HeartbeatReply);
-        let message = Message { term: self.term, stamp, body };
-        match self.storage.syncs.back_mut() {
-            Some((_, waiting)) if is_promise => waiting.push((to, message)),
+        let message = Message { term: self.term, sent_at, body };
+        match self.storage.pending_syncs.back_mut() {
+            Some((_, waiting)) if needs_durability => waiting.push((to, message)),
             pending => {
-                Variant::AsyncStorage
-                    .deviates_if(pending.is_some_and(|(written, _)| written.0 > self.storage.durable.0));
+                Variant::AsyncStorage.record_deviation_if(
+                    pending.is_some_and(|(written, _)| written.0 > self.storage.durable.0),
+                );
                 io.send(to, &message);
             }
         }
     }
 
-    pub(super) fn capture(&self, io: &mut Io<'_>) -> Snapshot {
+    pub(super) fn capture_snapshot(&self, io: &mut Io<'_>) -> Snapshot {
         let state = io.capture();
         if let Some(bytes) = self.log.configuration(self.applied).1.to_bytes() {
             io.attach(state, &bytes);
@@ -75,7 +76,7 @@ impl Node {
         if self.applied == self.snapshot.last_index || self.log.configuration(self.applied).1.voters == 0 {
             return;
         }
-        self.snapshot = self.capture(io);
+        self.snapshot = self.capture_snapshot(io);
         io.write_snapshot(None, self.snapshot, None);
         self.storage.dirty = true;
         self.sync(io);
@@ -83,25 +84,25 @@ impl Node {
         self.log.compact(self.applied.saturating_sub(trailing));
     }
 
-    pub(super) fn install(&mut self, snapshot: Snapshot, io: &mut Io<'_>) -> Body {
+    pub(super) fn install_snapshot(&mut self, snapshot: Snapshot, io: &mut Io<'_>) -> Body {
         let index = snapshot.last_index;
-        if index > self.decided && !self.log.contains((snapshot.last_term, index)) {
+        if index > self.known_commit && !self.log.contains((snapshot.last_term, index)) {
             io.write_snapshot(None, snapshot, Some((index + 1, &[])));
             self.storage.dirty = true;
             self.sync(io);
             self.restore(snapshot, io);
         }
-        self.decide(index);
+        self.advance_known_commit(index);
         Body::Accepted { index, commit: self.commit }
     }
 
     pub(super) fn restore(&mut self, snapshot: Snapshot, io: &mut Io<'_>) {
         let index = snapshot.last_index;
         let members =
-            Membership::of_bytes(io.attached(snapshot.state)).expect("a snapshot has a configuration");
+            Membership::from_bytes(io.attached(snapshot.state)).expect("a snapshot has a configuration");
         io.restore(snapshot);
         self.log = Log::new((snapshot.last_term, index), members);
         (self.snapshot, self.members) = (snapshot, members);
-        (self.decided, self.commit, self.applied) = (index, index, index);
+        (self.known_commit, self.commit, self.applied) = (index, index, index);
     }
 }

@@ -3,194 +3,211 @@
 mod recording;
 
 use crate::jobs::batch::Batch;
-use crate::jobs::interleaved::{Aborted, Interleaved};
+use crate::jobs::interleaved::{AbortedRuns, Interleaved};
 use crate::runner::determinism::Difference;
-use crate::runner::finished::Finished;
-use crate::runner::fuzz::shared::{Shared, ThreadState};
+use crate::runner::finished::FinishedRun;
+use crate::runner::fuzz::shared::{SharedState, ThreadState};
 use crate::runner::worker::{Worker, locked};
 use std::sync::Arc;
-use whitewater_scenario::chance::mix;
+use whitewater_scenario::draws::mix;
 use whitewater_sim::run::Runner;
 
-/// One run in this many is done twice.
-const REPEATED: u64 = 100;
+/// One in this many runs is repeated to check determinism.
+const DETERMINISM_CHECK_INTERVAL: u64 = 100;
 
-/// Keeps the draw that selects these runs apart from all other draws.
-const SAMPLE: u64 = 0x7361_6d70_6c65;
+/// A salt that makes the sampling of repeated runs independent of all other random draws.
+const SAMPLING_SALT: u64 = 0x7361_6d70_6c65;
 
 /// Runs seeds until none is left or the campaign is stopped.
-pub(super) fn work(number: usize, shared: &Shared) {
-    let state = &shared.threads[number];
-    let worker = Worker::new(shared.how.settings, Arc::clone(&state.pulse), &shared.stopped);
-    let interleaved = interleaved(shared);
-    let mut thread = Thread { number, shared, state, worker, interleaved, begun: 0 };
-    // These count as done, so they are not interrupted when the campaign is stopped.
-    let known = || locked(&shared.known).pop();
-    while let Some((job, group)) = known() {
-        thread.catch_again(job, group);
+pub(super) fn run_worker(index: usize, shared: &SharedState) {
+    let state = &shared.threads[index];
+    let worker = Worker::new(shared.options.settings, Arc::clone(&state.monitor), &shared.stopped);
+    let interleaved = new_interleaved(shared);
+    let mut thread = FuzzThread { index, shared, state, worker, interleaved, runs_started: 0 };
+    // Resumed groups count as done, so stopping the campaign does not interrupt this loop.
+    let next_resumed_group = || locked(&shared.resumed_groups).pop();
+    while let Some((job, group)) = next_resumed_group() {
+        thread.restore_group(job, group);
     }
     while thread.run_next_seed().is_some() {}
 }
 
 /// Interleaves runs if all jobs use the same system, and it supports that. A thread takes no more than its share of
 /// the seeds at once, so that a short campaign uses all threads.
-fn interleaved(shared: &Shared) -> Interleaved<Turn, Finished> {
-    let mut all = shared.jobs.iter().map(|job| (job.runner)().interleaver());
-    let first = all.next().flatten();
-    let first = first.filter(|first| all.all(|it| it.is_some_and(|other| std::ptr::addr_eq(other, *first))));
-    let share = locked(&shared.turns).total().div_ceil(shared.threads.len() as u128);
+fn new_interleaved(shared: &SharedState) -> Interleaved<RunAssignment, FinishedRun> {
+    let mut interleavers = shared.jobs.iter().map(|job| (job.runner)().interleaver());
+    let first = interleavers.next().flatten();
+    let first = first.filter(|first| {
+        interleavers.all(|interleaver| interleaver.is_some_and(|other| std::ptr::addr_eq(other, *first)))
+    });
+    let share = locked(&shared.queue).total().div_ceil(shared.threads.len() as u128);
     Interleaved::new(first, usize::try_from(share).unwrap_or(usize::MAX))
 }
 
 /// A run that a thread has taken.
 #[derive(Clone, Copy)]
-struct Turn {
-    /// Its position among all runs, if the campaign stops at its first failure.
+struct RunAssignment {
+    /// The run's position in start order. Only used with fail-fast.
     ticket: u64,
     job: usize,
     seed: u64,
 }
 
-struct Thread<'a> {
-    number: usize,
-    shared: &'a Shared,
+struct FuzzThread<'a> {
+    index: usize,
+    shared: &'a SharedState,
     state: &'a ThreadState,
     worker: Worker<'a>,
-    interleaved: Interleaved<Turn, Finished>,
-    /// How many runs it has started.
-    begun: u64,
+    interleaved: Interleaved<RunAssignment, FinishedRun>,
+    runs_started: u64,
 }
 
-impl Thread<'_> {
-    /// Completes a run and records it. Returns `None` if there was none, or it was abandoned.
+impl FuzzThread<'_> {
+    /// Completes and records one run. Returns `None` if none is left or the run was cancelled.
     fn run_next_seed(&mut self) -> Option<()> {
-        while self.interleaved.has_room()
-            && let Some(turn) = self.take()
+        while self.interleaved.has_free_slot()
+            && let Some(assignment) = self.next_assignment()
         {
-            self.start(turn);
+            self.start(assignment);
         }
-        let (turn, interleaved) = match self.interleaved.any().copied() {
-            None => (self.take()?, None),
-            Some(Turn { job, seed, .. }) => {
-                self.shared.records.begins(self.number, &self.shared.jobs[job], seed);
-                match self.watched(job, seed, |thread| thread.interleaved.wait())? {
-                    Ok((turn, run)) => (turn, Some(run)),
+        let (assignment, interleaved) = match self.interleaved.any_running().copied() {
+            None => (self.next_assignment()?, None),
+            Some(RunAssignment { job, seed, .. }) => {
+                self.shared.listener.begins(self.index, &self.shared.jobs[job], seed);
+                match self.with_status(job, seed, |thread| thread.interleaved.wait())? {
+                    Ok((assignment, run)) => (assignment, Some(run)),
                     Err(aborted) => return self.repeat_alone(aborted),
                 }
             }
         };
-        let run = self.complete(turn, interleaved)?;
-        self.finish(turn, run);
+        let run = self.complete(assignment, interleaved)?;
+        self.finish(assignment, run);
         Some(())
     }
 
-    /// Repeats the runs that a failed process hosted. If none of them makes it fail again, the failure still counts:
-    /// one run that it ended is recorded as it was, and then shows as nondeterministic.
-    fn repeat_alone(&mut self, Aborted { mut keys, witnesses }: Aborted<Turn, Finished>) -> Option<()> {
-        let mut witness = witnesses.into_iter().find(Finished::has_panicked);
-        let is_witness = |turn: &Turn, run: &Finished| (run.job, run.seed) == (turn.job, turn.seed);
-        keys.sort_by_key(|turn| witness.as_ref().is_some_and(|run| is_witness(turn, run)));
-        for turn in keys {
-            let alone = self.complete(turn, None)?;
-            witness.take_if(|_| alone.has_panicked());
-            self.finish(turn, witness.take_if(|run| is_witness(&turn, run)).unwrap_or(alone));
+    /// Reruns, one at a time, the runs that were aborted by a process failure. If none reproduces it,
+    /// the failure still counts: one aborted run keeps its original result and is reported as
+    /// nondeterministic.
+    fn repeat_alone(
+        &mut self,
+        AbortedRuns { mut keys, results }: AbortedRuns<RunAssignment, FinishedRun>,
+    ) -> Option<()> {
+        let mut failed_run = results.into_iter().find(FinishedRun::has_panicked);
+        let is_run_of = |assignment: &RunAssignment, run: &FinishedRun| {
+            (run.job, run.seed) == (assignment.job, assignment.seed)
+        };
+        // Rerun the failed run last: by then it is known whether another run reproduces the failure.
+        keys.sort_by_key(|assignment| failed_run.as_ref().is_some_and(|run| is_run_of(assignment, run)));
+        for assignment in keys {
+            let solo_run = self.complete(assignment, None)?;
+            failed_run.take_if(|_| solo_run.has_panicked());
+            self.finish(
+                assignment,
+                failed_run.take_if(|run| is_run_of(&assignment, run)).unwrap_or(solo_run),
+            );
         }
         Some(())
     }
 
-    /// Records a run, or with `fail_fast` every run whose turn has come.
-    fn finish(&mut self, turn: Turn, run: Finished) {
+    /// Records a run. With fail-fast, buffers it and records all runs that are next in start order.
+    fn finish(&mut self, assignment: RunAssignment, run: FinishedRun) {
         let shared = self.shared;
         match &shared.fail_fast {
             None => _ = self.record(run),
-            Some(buffer) => buffer.finish(turn.ticket, run, |run| {
+            Some(buffer) => buffer.finish(assignment.ticket, run, |run| {
                 let failed = self.record(run);
                 if failed {
-                    shared.abandon_runs();
+                    shared.cancel_runs();
                 }
                 failed
             }),
         }
     }
 
-    fn take(&self) -> Option<Turn> {
-        let take = || locked(&self.shared.turns).take();
-        let (ticket, (job, seed)) = self.worker.next(|| match &self.shared.fail_fast {
+    fn next_assignment(&self) -> Option<RunAssignment> {
+        let take = || locked(&self.shared.queue).take();
+        let (ticket, (job, seed)) = self.worker.next_run(|| match &self.shared.fail_fast {
             None => Some((0, take()?)),
-            Some(buffer) => buffer.start(self.interleaved.any().is_none(), take),
+            Some(buffer) => buffer.start(self.interleaved.any_running().is_none(), take),
         })?;
-        Some(Turn { ticket, job, seed })
+        Some(RunAssignment { ticket, job, seed })
     }
 
     /// Starts an interleaved run.
-    fn start(&mut self, turn: Turn) {
-        let (Turn { job, seed, .. }, settings) = (turn, self.shared.how.settings);
+    fn start(&mut self, assignment: RunAssignment) {
+        let (RunAssignment { job, seed, .. }, settings) = (assignment, self.shared.options.settings);
         let batch = self.shared.jobs[job].batch();
         let (plan, exemptions) = (batch.plan(seed), batch.scenario.exemptions().clone());
         let run = move |runner: &mut dyn Runner| {
             runner.exempt(&exemptions);
             let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
-            Finished::new(job, seed, result, runner)
+            FinishedRun::new(job, seed, result, runner)
         };
-        self.interleaved.start(turn, || self.worker.new_runner(&batch), run);
+        self.interleaved.start(assignment, || self.worker.new_runner(&batch), run);
     }
 
-    /// Returns the `interleaved` run of a seed, or runs it alone. Returns `None` if the run was abandoned.
-    fn complete(&mut self, Turn { job, seed, .. }: Turn, interleaved: Option<Finished>) -> Option<Finished> {
-        if self.worker.is_left() {
+    /// Returns a seed's interleaved result, or runs the seed alone if there is none or it is selected
+    /// for a determinism check. Returns `None` if the run was cancelled.
+    fn complete(
+        &mut self,
+        RunAssignment { job, seed, .. }: RunAssignment,
+        interleaved: Option<FinishedRun>,
+    ) -> Option<FinishedRun> {
+        if self.worker.is_cancelled() {
             return None;
         }
-        let is_repeated = is_repeated(&self.shared.jobs[job].batch(), seed);
-        if !is_repeated && interleaved.is_some() {
+        let must_repeat = is_determinism_checked(&self.shared.jobs[job].batch(), seed);
+        if !must_repeat && interleaved.is_some() {
             return interleaved;
         }
-        let Some(first) = interleaved.as_ref().and_then(Finished::digest) else {
-            return self.run(job, seed, is_repeated);
+        let Some(first) = interleaved.as_ref().and_then(FinishedRun::digest) else {
+            return self.run(job, seed, must_repeat);
         };
-        let alone = self.run(job, seed, false)?;
-        let Some(second) = alone.digest().filter(|second| *second != first) else { return Some(alone) };
-        // Runs that affect each other show up as nondeterminism. Two runs alone may show the step, too.
-        let mut twice = self.run(job, seed, true)?;
-        if let Ok((_, difference)) = &mut twice.result {
+        let solo_run = self.run(job, seed, false)?;
+        let Some(second) = solo_run.digest().filter(|second| *second != first) else { return Some(solo_run) };
+        // Runs that interfere are reported as nondeterministic. Two solo runs may also locate the step.
+        let mut repeated_run = self.run(job, seed, true)?;
+        if let Ok((_, difference)) = &mut repeated_run.result {
             difference.get_or_insert(Difference { seed, step: None, digests: (first, second) });
         }
-        Some(twice)
+        Some(repeated_run)
     }
 
-    /// Runs a seed alone. Returns `None` if the run was abandoned.
-    fn run(&mut self, job: usize, seed: u64, twice: bool) -> Option<Finished> {
+    /// Runs a seed alone. Returns `None` if the run was cancelled.
+    fn run(&mut self, job: usize, seed: u64, twice: bool) -> Option<FinishedRun> {
         let shared = self.shared;
         let batch = shared.jobs[job].batch();
-        self.begun += 1;
-        let run = self.watched(job, seed, |thread| {
-            shared.records.begins(thread.number, &shared.jobs[job], seed);
+        self.runs_started += 1;
+        let run = self.with_status(job, seed, |thread| {
+            shared.listener.begins(thread.index, &shared.jobs[job], seed);
             thread.worker.run(job, &batch, seed, twice)
         });
-        (!self.worker.is_left()).then_some(run)
+        (!self.worker.is_cancelled()).then_some(run)
     }
 
-    /// Shows the caller's watchdog which seed `work` is running.
-    fn watched<T>(&mut self, job: usize, seed: u64, work: impl FnOnce(&mut Self) -> T) -> T {
-        *locked(&self.state.post) = Some((self.begun, job, seed));
+    /// Publishes the current seed to the caller's watchdog while `work` runs.
+    fn with_status<T>(&mut self, job: usize, seed: u64, work: impl FnOnce(&mut Self) -> T) -> T {
+        *locked(&self.state.current_run) = Some((self.runs_started, job, seed));
         let result = work(self);
-        *locked(&self.state.post) = None;
+        *locked(&self.state.current_run) = None;
         result
     }
 }
 
-impl Drop for Thread<'_> {
+impl Drop for FuzzThread<'_> {
     fn drop(&mut self) {
+        // This thread's tickets will never finish, so release the threads that wait for them.
         if let Some(buffer) = &self.shared.fail_fast
-            && (self.worker.is_left() || std::thread::panicking())
+            && (self.worker.is_cancelled() || std::thread::panicking())
         {
             buffer.close();
         }
-        self.shared.thread_ends();
+        self.shared.on_thread_exit();
     }
 }
 
 /// Returns true if this run is done twice: the first run of each scenario, and one in a hundred others, selected by
 /// seed.
-fn is_repeated(batch: &Batch<'_>, seed: u64) -> bool {
-    seed == batch.seeds.first() || mix(seed, SAMPLE).is_multiple_of(REPEATED)
+fn is_determinism_checked(batch: &Batch<'_>, seed: u64) -> bool {
+    seed == batch.seeds.first() || mix(seed, SAMPLING_SALT).is_multiple_of(DETERMINISM_CHECK_INTERVAL)
 }

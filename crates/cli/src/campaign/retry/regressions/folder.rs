@@ -2,58 +2,58 @@
 //!
 //! A test is a scenario file `NAME.json`, usually a capsule. `NAME.original.json` is its run before shrinking.
 
-use crate::args::Common;
+use crate::args::GlobalArgs;
 use crate::files::{find, read};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::Scenario;
 
-/// The folder if there is no project file.
-pub(super) const DEFAULT: &str = "whitewater-regressions";
+/// The default folder when there is no project file.
+pub(super) const DEFAULT_DIR: &str = "whitewater-regressions";
 
 /// A regression test as it is stored.
-pub(super) struct Stored {
+pub(super) struct StoredTest {
     /// Its path within the folder.
     pub(super) name: String,
     /// The capsule and the original run, or why they cannot be read.
     pub(super) content: Result<(Scenario, Option<Scenario>), String>,
 }
 
-pub(super) fn location(common: &Common) -> &Path {
-    let default = common.scratch_regressions.as_deref().unwrap_or(Path::new(DEFAULT));
+pub(super) fn regressions_dir(common: &GlobalArgs) -> &Path {
+    let default = common.scratch_regressions.as_deref().unwrap_or(Path::new(DEFAULT_DIR));
     common.project.as_ref().map_or(default, |project| &project.regressions)
 }
 
 /// The file with the original run of a capsule.
-pub(super) fn original_of(capsule: &Path) -> PathBuf {
+pub(super) fn original_path(capsule: &Path) -> PathBuf {
     capsule.with_extension("original.json")
 }
 
-/// All tests in and below the folder, sorted by name. Whatever cannot be read counts as a damaged test.
-pub(super) fn load(folder: &Path) -> Vec<Stored> {
+/// Loads all tests in and below the folder, sorted by name. Unreadable entries become damaged tests.
+pub(super) fn load(folder: &Path) -> Vec<StoredTest> {
     let name = |path: &Path| {
-        let below = path.strip_prefix(folder).ok().filter(|_| path != folder);
-        below.unwrap_or(path).to_string_lossy().replace('\\', "/")
+        let relative = path.strip_prefix(folder).ok().filter(|_| path != folder);
+        relative.unwrap_or(path).to_string_lossy().replace('\\', "/")
     };
-    let damaged = |path: &Path, why: String| Stored { name: name(path), content: Err(why) };
+    let damaged = |path: &Path, reason: String| StoredTest { name: name(path), content: Err(reason) };
     match folder.read_dir() {
         Err(error) if error.kind() == ErrorKind::NotFound && !folder.is_symlink() => return Vec::new(),
         Err(error) => return vec![damaged(folder, format!("cannot read the folder: {error}"))],
         Ok(_) => {}
     }
     let search = find(&[folder.to_owned()]);
-    let files: BTreeSet<PathBuf> = search.found.into_iter().map(|found| found.path).collect();
-    let originals: BTreeSet<PathBuf> = files.iter().map(|file| original_of(file)).collect();
+    let files: BTreeSet<PathBuf> = search.sources.into_iter().map(|entry| entry.path).collect();
+    let originals: BTreeSet<PathBuf> = files.iter().map(|file| original_path(file)).collect();
     let content = |file: &Path| {
-        Ok((parse(file)?, files.get(&original_of(file)).map(|original| parse(original)).transpose()?))
+        Ok((parse(file)?, files.get(&original_path(file)).map(|original| parse(original)).transpose()?))
     };
-    let mut tests: Vec<Stored> = files
+    let mut tests: Vec<StoredTest> = files
         .difference(&originals)
-        .map(|file| Stored { name: name(file), content: content(file) })
+        .map(|file| StoredTest { name: name(file), content: content(file) })
         .collect();
-    tests.extend(search.troubles.iter().map(|error| damaged(error.remark.file.as_ref(), error.to_string())));
-    let unsearched = search.passed_over.iter().filter(|path| path.is_dir());
+    tests.extend(search.errors.iter().map(|error| damaged(error.summary.file.as_ref(), error.to_string())));
+    let unsearched = search.skipped.iter().filter(|path| path.is_dir());
     tests
         .extend(unsearched.map(|path| damaged(path, "report and build folders are not searched".to_owned())));
     tests.sort_by(|a, b| a.name.cmp(&b.name));

@@ -10,5 +10,5 @@ mod folder;
 mod run;
 mod saving;
 
-pub(crate) use run::{Retried, Target, retry};
-pub(crate) use saving::save;
+pub(crate) use run::{RegressionResults, RegressionTarget, run_regressions};
+pub(crate) use saving::save_regressions;

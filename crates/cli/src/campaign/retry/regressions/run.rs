@@ -1,49 +1,49 @@
 //! Runs the regression tests on the current system, whatever system they were recorded with.
 
-use crate::args::{Changes, Common};
+use crate::args::{GlobalArgs, OverrideArgs};
 use crate::campaign::retry::attempts::{
-    Attempt, Outcome, SavedFailure, attempt_all, original_plan, own_plan,
+    Attempt, Outcome, SavedFailure, attempt_all, default_plan, original_plan,
 };
-use crate::campaign::retry::regressions::folder::{DEFAULT, Stored, load, location};
-use crate::campaign::retry::rerun::Rerun;
-use crate::output::report_folder::Folder;
-use crate::output::say;
+use crate::campaign::retry::regressions::folder::{DEFAULT_DIR, StoredTest, load, regressions_dir};
+use crate::campaign::retry::rerun::RerunResult;
+use crate::output::eprint;
+use crate::output::report_folder::ReportFolder;
 use std::path::Path;
 use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
-use whitewater_campaign::capsule::written_out;
-use whitewater_campaign::fuzz::{How, Job};
+use whitewater_campaign::capsule::resolved_scenario;
+use whitewater_campaign::fuzz::{FuzzOptions, Job};
 use whitewater_check::exemptions::{Cause, Exemptions};
-use whitewater_report::result::{Regression, RegressionStatus, Regressions, TestReport};
-use whitewater_report::subject::Asked;
-use whitewater_report::words::counted;
+use whitewater_report::format::pluralize;
+use whitewater_report::subject::CommandOptions;
+use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
 use whitewater_scenario::plan::{Expect, FEATURES, Plan};
 use whitewater_scenario::scenario::Scenario;
-use whitewater_scenario::scenario::found::Found;
-use whitewater_systems::Listed;
+use whitewater_scenario::scenario::capsule::RecordedFailure;
+use whitewater_systems::SystemEntry;
 
 const ATTEMPTS: [Attempt; 4] = [Attempt::Recorded, Attempt::Extended, Attempt::OriginalSeed, Attempt::Nearby];
 
-/// What the regression tests run against.
-pub(crate) struct Target<'a> {
-    pub(crate) asked: &'a Asked,
-    pub(crate) system: &'a Listed,
-    pub(crate) common: &'a Common,
-    pub(crate) changes: &'a Changes,
-    /// The current scenarios. A capsule without a saved original run looks for its scenario among them.
+/// The system and settings that the regression tests run against.
+pub(crate) struct RegressionTarget<'a> {
+    pub(crate) command_options: &'a CommandOptions,
+    pub(crate) system: &'a SystemEntry,
+    pub(crate) common: &'a GlobalArgs,
+    pub(crate) overrides: &'a OverrideArgs,
+    /// The current scenarios. A capsule without a saved original run looks up its scenario here.
     pub(crate) jobs: &'a [Job],
     /// The report folder, for the runs that fail.
-    pub(crate) reports: &'a Path,
+    pub(crate) report_dir: &'a Path,
 }
 
 /// The results of the regression tests.
-pub(crate) struct Retried {
+pub(crate) struct RegressionResults {
     regressions: Regressions,
     causes: Vec<Cause>,
     exemptions: Exemptions,
 }
 
-impl Retried {
+impl RegressionResults {
     pub(crate) fn has_failure(&self) -> bool {
         self.regressions.results.iter().any(Regression::has_failed)
     }
@@ -55,65 +55,74 @@ impl Retried {
     }
 }
 
-/// Runs this shard's share of the regression tests. `only` is true if the command runs nothing else.
-pub(crate) fn retry(target: &Target<'_>, only: bool, how: How, stop: &AtomicBool) -> Retried {
-    let folder = location(target.common);
+/// Runs this shard's share of the regression tests. `regressions_only` is true if the command runs no campaign.
+pub(crate) fn run_regressions(
+    target: &RegressionTarget<'_>,
+    regressions_only: bool,
+    options: FuzzOptions,
+    stop: &AtomicBool,
+) -> RegressionResults {
+    let folder = regressions_dir(target.common);
     let tests = load(folder);
-    // A folder that the project names may not exist yet, or may be misspelt.
-    let is_named = target.common.project.is_some() && !folder.ends_with(DEFAULT);
-    if tests.is_empty() && (only || is_named) {
-        let (folder, program) = (folder.display(), &target.asked.program);
-        say(format_args!("note: no regression tests in {folder}; `{program} test` saves its failures there"));
+    // A folder configured in the project file may not exist yet, or may be misspelt.
+    let is_configured = target.common.project.is_some() && !folder.ends_with(DEFAULT_DIR);
+    if tests.is_empty() && (regressions_only || is_configured) {
+        let (folder, program) = (folder.display(), &target.command_options.program);
+        eprint(format_args!(
+            "note: no regression tests in {folder}; `{program} test` saves its failures there"
+        ));
     } else if !tests.is_empty() && !target.common.quiet {
-        say(format_args!("Found {} in {}", counted(tests.len() as u64, "regression"), folder.display()));
+        eprint(format_args!("Found {} in {}", pluralize(tests.len() as u64, "regression"), folder.display()));
     }
-    let (mut regressions, mut causes) =
-        (Regressions::new(target.system.name, target.common.program.as_deref(), target.asked), Vec::new());
-    (regressions.only, regressions.total) = (only, tests.len());
+    let (mut regressions, mut causes) = (
+        Regressions::new(target.system.name, target.common.program.as_deref(), target.command_options),
+        Vec::new(),
+    );
+    (regressions.only, regressions.total) = (regressions_only, tests.len());
     let mut checksum = crc32fast::Hasher::new();
-    for (index, Stored { name, content }) in (0..).zip(tests) {
-        let saved = content.map(|(capsule, original)| target.prepare(&capsule, original.as_ref()));
+    for (index, StoredTest { name, content }) in (0..).zip(tests) {
+        let saved = content.map(|(capsule, original)| target.load_failure(&capsule, original.as_ref()));
         checksum.update(name.as_bytes());
         if let Ok(saved) = &saved {
             for plan in saved.original.iter().chain([&saved.recorded]) {
-                checksum.update(Scenario::written(plan, None, "").as_bytes());
+                checksum.update(Scenario::format_plan(plan, None, "").as_bytes());
             }
         }
-        if index % how.shard.of() + 1 == how.shard.number() && !stop.load(Ordering::Relaxed) {
+        if index % options.shard.total() + 1 == options.shard.number() && !stop.load(Ordering::Relaxed) {
             regressions.results.extend(match saved {
-                Ok(saved) => target.run(&name, &saved, how, stop, &mut causes),
-                Err(why) => Some(cannot_run(&name, &why)),
+                Ok(saved) => target.run(&name, &saved, options, stop, &mut causes),
+                Err(reason) => Some(cannot_run(&name, &reason)),
             });
         }
     }
     regressions.checksum = checksum.finalize();
-    Retried { regressions, causes, exemptions: target.exemptions() }
+    RegressionResults { regressions, causes, exemptions: target.exemptions() }
 }
 
-fn cannot_run(name: &str, why: &str) -> Regression {
-    let evidence = format!("cannot run: {why}; edit or delete the regression");
+fn cannot_run(name: &str, reason: &str) -> Regression {
+    let evidence = format!("cannot run: {reason}; edit or delete the regression");
     Regression::new(name, RegressionStatus::CannotRun, evidence)
 }
 
-impl Target<'_> {
+impl RegressionTarget<'_> {
     /// The current waivers and known failures, without those of any scenario.
     fn exemptions(&self) -> Exemptions {
-        let of_system = self.jobs.first().map(|job| job.batch().system_waivers());
-        self.changes.exemptions.current().with(&of_system.unwrap_or_default())
+        let system_waivers = self.jobs.first().map(|job| job.batch().system_waivers());
+        self.overrides.exemptions.effective().union(&system_waivers.unwrap_or_default())
     }
 
-    fn prepare(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
-        let (found, plan) = (capsule.found(), own_plan(capsule));
-        let named = |name: &str| self.jobs.iter().find(|job| job.scenario.name() == name);
-        let origin = found.and(named(capsule.name()));
-        let keeps_expectations = found.is_none_or(Found::is_unmet_expectation);
-        let is_unshrunk = found.is_some_and(|found| found.shrunk_from.is_none());
+    fn load_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
+        let (failure, plan) = (capsule.recorded_failure(), default_plan(capsule));
+        let find_job = |name: &str| self.jobs.iter().find(|job| job.scenario.name() == name);
+        let origin = failure.and(find_job(capsule.name()));
+        let keeps_expectations = failure.is_none_or(RecordedFailure::is_unmet_expectation);
+        let is_unshrunk = failure.is_some_and(|failure| failure.shrunk_from.is_none());
         let original = match original {
             _ if keeps_expectations => origin.map(|job| original_plan(capsule, job)),
-            Some(original) => Some(own_plan(original)),
-            // Random faults are meant for any seed.
+            Some(original) => Some(default_plan(original)),
+            // A plan with random faults is valid for any seed.
             None if is_unshrunk => Some(Plan { free: !plan.chaos.is_empty(), ..plan.clone() }),
-            None => origin.or_else(|| named(&format!("suite-{}", capsule.name()))).map(|job| {
+            None => origin.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
                 let mut original = original_plan(capsule, job);
                 let recorded = self.retarget(plan.clone(), false).system.options;
                 original.system.options.extend(recorded.into_iter().filter(|(name, _)| !is_feature(name)));
@@ -122,11 +131,11 @@ impl Target<'_> {
         };
         let exemptions = match origin {
             Some(job) => job.scenario.exemptions().clone(),
-            None if found.is_some() => self.exemptions(),
-            None => self.changes.exemptions.apply(capsule.clone()).exemptions().clone(),
+            None if failure.is_some() => self.exemptions(),
+            None => self.overrides.exemptions.apply(capsule.clone()).exemptions().clone(),
         };
         SavedFailure {
-            found: found.cloned(),
+            failure: failure.cloned(),
             recorded: self.retarget(plan, keeps_expectations),
             original: original.map(|plan| self.retarget(plan, keeps_expectations)),
             runner: self.system.runner,
@@ -134,18 +143,18 @@ impl Target<'_> {
         }
     }
 
-    /// The plan for the current system, planted bug and assumptions.
+    /// Adapts a plan to the current system, planted bug and project assumptions.
     fn retarget(&self, mut plan: Plan, keeps_expectations: bool) -> Plan {
         if !keeps_expectations {
             plan = plan.without_expectations();
         }
         plan.expect.retain(|expect| !matches!(expect, Expect::Violates(_)));
-        plan.system.bug.clone_from(&self.asked.overrides.bug);
+        plan.system.bug.clone_from(&self.command_options.overrides.bug);
         if plan.system.name != self.system.name {
             // Another system need not have the same tuning options, but the failure may depend on those it has.
-            let (options, mut runner) = (plan.system.options.clone(), (self.system.runner)());
-            plan.system = plan.system.moved_to(self.system.name);
-            for (name, value) in options {
+            let (system_options, mut runner) = (plan.system.options.clone(), (self.system.runner)());
+            plan.system = plan.system.for_system(self.system.name);
+            for (name, value) in system_options {
                 let mut tuned = plan.clone();
                 tuned.system.options.insert(name, value);
                 if runner.refusal(&tuned).is_none() {
@@ -167,52 +176,58 @@ impl Target<'_> {
         &self,
         name: &str,
         saved: &SavedFailure,
-        how: How,
+        options: FuzzOptions,
         stop: &AtomicBool,
         causes: &mut Vec<Cause>,
     ) -> Option<Regression> {
-        let attempted = attempt_all(slice::from_ref(saved), &ATTEMPTS, how, stop).pop()?;
-        let mut result = match &attempted.outcome {
+        let results = attempt_all(slice::from_ref(saved), &ATTEMPTS, options, stop).pop()?;
+        let mut result = match &results.outcome {
             Outcome::Interrupted if stop.load(Ordering::Relaxed) => return None,
             Outcome::Interrupted => cannot_run(name, "a run did not finish"),
-            Outcome::Refused(why) => cannot_run(name, why),
-            Outcome::Failed(attempt, failed) => self.failure(name, saved, *attempt, failed),
-            Outcome::Passed => match (saved.exemption(&attempted), attempted.inconclusive()) {
-                (Some(why), _) => Regression::new(name, RegressionStatus::Skipped, why),
-                (None, Some(why)) => Regression::new(name, RegressionStatus::Inconclusive, why),
+            Outcome::Rejected(reason) => cannot_run(name, reason),
+            Outcome::Failed(attempt, failed) => self.report_failure(name, saved, *attempt, failed),
+            Outcome::Passed => match (saved.exemption_reason(&results), results.inconclusive_reason()) {
+                (Some(reason), _) => Regression::new(name, RegressionStatus::Skipped, reason),
+                (None, Some(reason)) => Regression::new(name, RegressionStatus::Inconclusive, reason),
                 (None, None) => {
-                    Regression::new(name, RegressionStatus::Passed, saved.pass_evidence(&attempted))
+                    Regression::new(name, RegressionStatus::Passed, saved.pass_evidence(&results))
                 }
             },
         };
-        result.runs = attempted.runs();
+        result.runs = results.runs();
         result.recorded = saved.property().map(|property| property.name().to_owned());
-        causes.extend(attempted.into_causes());
+        causes.extend(results.into_causes());
         Some(result)
     }
 
     /// Describes a failed run, and stores a file that reproduces it on the current system.
-    fn failure(
+    fn report_failure(
         &self,
         name: &str,
         saved: &SavedFailure,
         attempt: Attempt,
-        (job, run): &(Job, Rerun),
+        (job, run): &(Job, RerunResult),
     ) -> Regression {
-        let differing = run.summary.difference.map(|difference| difference.seed);
-        let status =
-            if differing.is_some() { RegressionStatus::Nondeterministic } else { RegressionStatus::Failed };
-        let (found, text) = saved.current_capsule(attempt, run).filter(|_| differing.is_none()).unzip();
-        let property = found.as_ref().map(|found| found.property);
+        let divergent_seed = run.summary.difference.map(|difference| difference.seed);
+        let status = if divergent_seed.is_some() {
+            RegressionStatus::Nondeterministic
+        } else {
+            RegressionStatus::Failed
+        };
+        let (failure, text) =
+            saved.current_capsule(attempt, run).filter(|_| divergent_seed.is_none()).unzip();
+        let property = failure.as_ref().map(|failure| failure.property);
         let mut result = Regression::new(name, status, saved.failure_evidence(attempt, run, property));
         result.property = property.map(|property| property.name().to_owned());
-        result.facts = found.map(|found| found.facts).unwrap_or_default();
-        let seed = differing.or(run.hung_seed).unwrap_or(job.seeds.first());
-        let text = text.unwrap_or_else(|| written_out(&job.batch(), seed, None));
+        result.facts = failure.map(|failure| failure.facts).unwrap_or_default();
+        let seed = divergent_seed.or(run.hung_seed).unwrap_or(job.seeds.first());
+        let text = text.unwrap_or_else(|| resolved_scenario(&job.batch(), seed, None));
         let file = format!("regression-{}", name.replace('/', "+"));
-        let warn = |error| say(format_args!("warning: cannot save the current run of {name}: {error}"));
-        result.file =
-            Folder::open(self.reports).and_then(|folder| folder.keep_aside(&file, &text)).map_err(warn).ok();
+        let warn = |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
+        result.file = ReportFolder::open(self.report_dir)
+            .and_then(|folder| folder.save_side_copy(&file, &text))
+            .map_err(warn)
+            .ok();
         result
     }
 }

@@ -5,19 +5,19 @@
 use expect_test::expect_file;
 use serde_json::{Value, json};
 use std::fs;
-use whitewater_campaign::shrink::Size;
-use whitewater_campaign::smallest::Smallest;
-use whitewater_campaign::truth::Stories;
-use whitewater_campaign::zoo::{Bag, Caught, Sighting};
-use whitewater_report::zoo::{Hunted, Looked, markdown};
+use whitewater_campaign::blame_check::BlameCheckTotals;
+use whitewater_campaign::shrink::RunSize;
+use whitewater_campaign::smallest::SmallestRun;
+use whitewater_campaign::zoo::{CampaignResult, Detection, DetectionResults};
+use whitewater_report::zoo::{BugResult, CheckedBugResult, markdown};
 use whitewater_systems::bugs::{self, BUGS, find};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 #[test]
 fn every_planted_bug_has_a_current_row() {
-    let zoo = recorded();
-    let rows: Vec<&Value> = rows(&zoo).filter(|row| !row["bug"].is_null()).collect();
+    let zoo = read_zoo_json();
+    let rows: Vec<&Value> = bug_rows(&zoo).filter(|row| !row["bug"].is_null()).collect();
     for bug in BUGS {
         let name = bug.name;
         let row = rows.iter().find(|row| row["bug"] == name);
@@ -36,74 +36,75 @@ fn every_planted_bug_has_a_current_row() {
 }
 
 #[test]
-fn the_page_is_fresh() {
-    let zoo = recorded();
-    let results: Vec<Looked> = rows(&zoo).map(result).collect();
-    let size = (number(&zoo["campaigns"]), number(&zoo["seeds"]));
-    let page = markdown(&results, string(&zoo["command"]), size);
+fn zoo_markdown_matches_the_recorded_results() {
+    let zoo = read_zoo_json();
+    let results: Vec<CheckedBugResult> = bug_rows(&zoo).map(parse_row).collect();
+    let size = (as_number(&zoo["campaigns"]), as_number(&zoo["seeds"]));
+    let page = markdown(&results, as_str(&zoo["command"]), size);
     expect_file![format!("{ROOT}/reports/zoo.md")].assert_eq(&page);
 }
 
-fn recorded() -> Value {
+fn read_zoo_json() -> Value {
     let text = fs::read_to_string(format!("{ROOT}/reports/zoo.json")).expect("zoo.json is committed");
     serde_json::from_str(&text).expect("zoo.json is JSON")
 }
 
-fn rows(zoo: &Value) -> impl Iterator<Item = &Value> {
+fn bug_rows(zoo: &Value) -> impl Iterator<Item = &Value> {
     zoo["bugs"].as_array().expect("`bugs` is an array").iter()
 }
 
-fn number<T: TryFrom<u64>>(value: &Value) -> T {
+fn as_number<T: TryFrom<u64>>(value: &Value) -> T {
     value.as_u64().and_then(|number| number.try_into().ok()).expect("the field is a count")
 }
 
-fn string(value: &Value) -> &str {
+fn as_str(value: &Value) -> &str {
     value.as_str().expect("the field is a string")
 }
 
 /// The recorded figures of a row, with the current description of its bug.
-fn result(row: &Value) -> Looked {
+fn parse_row(row: &Value) -> CheckedBugResult {
     let bug = row["bug"].as_str().map(|name| find(name).expect("the bug exists"));
     let campaign = bugs::campaigns().find(|name| row["campaign"] == *name);
-    let hunted = Hunted {
+    let detection = BugResult {
         bug: bug.map(|bug| bug.name),
         about: bug.map_or("", |bug| bug.about),
         section: bug.map_or("", |bug| bug.section),
         properties: bug.map_or(Vec::new(), |bug| bug.properties.to_vec()),
         seen: bug.map_or(&[], |bug| bug.seen),
         campaign: campaign.expect("the campaign exists"),
-        bag: campaigns(row),
-        smallest: row["shrunk"].is_object().then(|| shrunk(&row["shrunk"])),
+        bag: parse_detections(row),
+        smallest: row["shrunk"].is_object().then(|| parse_shrunk_run(&row["shrunk"])),
         hunt_ms: 0,
         shrink_ms: 0,
     };
-    let stories = row["stories"].as_object().map(|stories| Stories {
-        told: number(&stories["told"]),
-        named: number(&stories["named"]),
-        false_accusations: number(&stories["false_accusations"]),
+    let explanations = row["stories"].as_object().map(|explanations| BlameCheckTotals {
+        told: as_number(&explanations["told"]),
+        named: as_number(&explanations["named"]),
+        false_accusations: as_number(&explanations["false_accusations"]),
     });
-    Looked { hunted, stories, untried: number(&row["untried"]) }
+    CheckedBugResult { hunted: detection, stories: explanations, untried: as_number(&row["untried"]) }
 }
 
-/// The file has only the most frequent property and the total of the runs, which is all that the page shows.
-fn campaigns(row: &Value) -> Bag {
+/// Rebuilds the detection results of a row. The file stores only the most frequent property and
+/// the total number of runs, which is all that the page shows.
+fn parse_detections(row: &Value) -> DetectionResults {
     let campaign = |index: usize| {
         let [early, outcome] = [&row["early"], &row["outcome"]].map(|class| {
             let seeds = class["seeds"][index].as_u64()?;
-            Some(Sighting { seeds, what: string(&class["mostly"]).to_owned() })
+            Some(Detection { seeds, what: as_str(&class["mostly"]).to_owned() })
         });
-        Caught { early, outcome, runs: if index == 0 { number(&row["runs"]) } else { 0 } }
+        CampaignResult { early, outcome, runs: if index == 0 { as_number(&row["runs"]) } else { 0 } }
     };
     let count = row["first"]["seeds"].as_array().expect("`seeds` is an array").len();
-    Bag { campaigns: (0..count).map(campaign).collect() }
+    DetectionResults { campaigns: (0..count).map(campaign).collect() }
 }
 
-fn shrunk(run: &Value) -> Smallest {
-    let [from, to] = [&run["from"], &run["to"]].map(|size| Size {
-        steps: number(&size["steps"]),
-        faults: number(&size["faults"]),
-        nodes: number(&size["nodes"]),
+fn parse_shrunk_run(run: &Value) -> SmallestRun {
+    let [from, to] = [&run["from"], &run["to"]].map(|size| RunSize {
+        steps: as_number(&size["steps"]),
+        faults: as_number(&size["faults"]),
+        nodes: as_number(&size["nodes"]),
     });
-    let seed = string(&run["seed"]).parse().expect("the seed is a number");
-    Smallest { seed, property: string(&run["property"]).parse().expect("the property exists"), from, to }
+    let seed = as_str(&run["seed"]).parse().expect("the seed is a number");
+    SmallestRun { seed, property: as_str(&run["property"]).parse().expect("the property exists"), from, to }
 }

@@ -1,4 +1,4 @@
-//! Probes: extra stages of the settle phase that repeat, on a healthy cluster, what the run left unfinished.
+//! Probes: extra recovery stages that retry, on a healthy cluster, what the run left unfinished.
 //!
 //! A fault may legitimately lose a read, a transfer or a membership change, so an unfinished request is only
 //! a reason to probe. A run that leaves nothing unfinished has no probes.
@@ -9,15 +9,15 @@ mod change;
 mod read;
 mod transfer;
 
-use crate::queue::event::Scheduled;
-use crate::record::admin_requests::Orders;
+use crate::queue::event::ScheduledEvent;
+use crate::record::admin_requests::AdminCounts;
 use crate::replica::System;
-use crate::verdict::Measured;
+use crate::verdict::ExpectationResult;
 use crate::world::World;
-use crate::world::faults::Standing;
+use crate::world::faults::PermanentFaults;
 use crate::world::liveness::stall::Stall;
-use attempt::{Attempts, Status};
-use catch_up::{CatchUpProbe, LagWatch};
+use attempt::{Attempts, ProbeStatus};
+use catch_up::{CatchUpProbe, LagMonitor};
 use change::ChangeProbe;
 use read::ReadProbe;
 use transfer::TransferProbe;
@@ -28,7 +28,7 @@ use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Predicate;
 
 /// How often a probe is polled within the maximum election timeout.
-const POLLS: Nanos = 8;
+const POLLS_PER_TIMEOUT: Nanos = 8;
 
 #[derive(Clone, Copy, Debug)]
 enum Probe {
@@ -43,11 +43,11 @@ enum Probe {
 pub(crate) struct Probes {
     active: Option<(Probe, Attempts)>,
     next_poll: Nanos,
-    lag: LagWatch,
+    lag: LagMonitor,
     /// The counts of admin requests before the first probe.
-    orders: Option<Orders>,
+    admin_counts: Option<AdminCounts>,
     /// The results of `finally` before the probes of the last stage, by the number of the expectation.
-    finally: Vec<(usize, Measured)>,
+    finally_results: Vec<(usize, ExpectationResult)>,
     pub failure: Option<ProbeFailure>,
     /// What was left unchecked by the first probe or stage that was needed but could not run.
     pub omitted: Option<&'static str>,
@@ -62,8 +62,8 @@ pub(crate) struct ProbeFailure {
 
 impl Probes {
     /// The result of an expectation, if it was measured before the probes.
-    pub(crate) fn measured_before(&self, number: usize) -> Option<&Measured> {
-        self.finally.iter().find(|(own, _)| *own == number).map(|(_, measured)| measured)
+    pub(crate) fn result_before_probes(&self, index: usize) -> Option<&ExpectationResult> {
+        self.finally_results.iter().find(|(result_index, _)| *result_index == index).map(|(_, result)| result)
     }
 
     pub(crate) fn is_active(&self) -> bool {
@@ -82,11 +82,19 @@ impl<S: System> World<S> {
     /// be repaired by the crash in stage 4.
     pub(crate) fn start_probe(&mut self, is_last_stage: bool) -> bool {
         let Some((leader, term)) = self.leader_and_term() else { return false };
-        let mut finally = self.watch.expected.iter().filter(|one| one.quantifier == Quantifier::Finally);
-        // Probes change the leader, the members and the log, which `finally` must not see.
+        let mut final_checks = self
+            .watch
+            .expectations
+            .iter()
+            .filter(|expectation| expectation.quantifier == Quantifier::Finally);
+        // Probes change the leader, the members and the log, which `final_checks` must not see.
         if is_last_stage {
-            self.probes.finally = finally.map(|one| (one.number, self.measure_condition(one))).collect();
-        } else if finally.any(|one| !matches!(one.condition.as_predicate(), Some(Predicate::LogsEqual))) {
+            self.probes.finally_results = final_checks
+                .map(|expectation| (expectation.index, self.condition_result(expectation)))
+                .collect();
+        } else if final_checks
+            .any(|expectation| !matches!(expectation.condition.as_predicate(), Some(Predicate::LogsEqual)))
+        {
             return false;
         }
         let since = if is_last_stage { 0 } else { term };
@@ -108,7 +116,7 @@ impl<S: System> World<S> {
             }
             return false;
         };
-        self.probes.orders.get_or_insert(self.environment.tally.orders);
+        self.probes.admin_counts.get_or_insert(self.environment.counters.admin_counts);
         self.probes.active = Some((probe, self.new_attempts(leader)));
         self.poll_after(0);
         true
@@ -116,12 +124,13 @@ impl<S: System> World<S> {
 
     /// The kind of a request that is still unfinished when no further probe can start.
     fn unprobed_request(&self, term: Term) -> Option<Stall> {
-        let committed = self.roster.committed.members();
-        let mut wanted = self.requests.unfinished_changes(0).map(|request| request.change.of(committed));
+        let committed = self.membership.committed.members();
+        let mut desired =
+            self.requests.unfinished_changes(0).map(|request| request.change.apply_to(committed));
         [
             (Stall::Joint, committed.is_joint()),
             (Stall::Read, self.read_probe(0, term).is_some()),
-            (Stall::Change, wanted.any(|wanted| wanted.voters != 0 && wanted != committed)),
+            (Stall::Change, desired.any(|desired| desired.voters != 0 && desired != committed)),
             (
                 Stall::Transfer,
                 self.requests.unfinished_transfer.is_some() && committed.voters.count_ones() > 1,
@@ -134,13 +143,14 @@ impl<S: System> World<S> {
     /// Requests use messages that only the system knows, so any standing fault of a link or a clock might
     /// prevent them.
     fn can_probe_requests(&self) -> bool {
-        let Standing { cuts, interceptions, drifting, .. } = Standing::of(&self.timeline.standing);
+        let PermanentFaults { cuts, interceptions, drifting, .. } =
+            PermanentFaults::from_follow_ups(&self.timeline.permanent);
         cuts.is_empty() && interceptions.is_empty() && drifting == 0
     }
 
     fn poll_after(&mut self, delay: Nanos) {
         self.probes.next_poll = self.environment.now.saturating_add(delay);
-        self.environment.schedule(delay, Scheduled::End);
+        self.environment.schedule(delay, ScheduledEvent::PhaseEnd);
     }
 
     /// Advances the active probe, if that is due.
@@ -154,13 +164,13 @@ impl<S: System> World<S> {
             Probe::CatchUp(probe) => self.poll_catch_up(probe, &attempts),
         };
         match status {
-            Status::Pending => {
+            ProbeStatus::Pending => {
                 self.probes.active = Some((probe, attempts));
-                self.poll_after((self.plan.timing.election_timeout_max / POLLS).max(1));
+                self.poll_after((self.plan.timing.election_timeout_max / POLLS_PER_TIMEOUT).max(1));
             }
-            Status::Finished => self.repeat_stage(),
-            Status::Failed { node, message, cause } => {
-                let at = At { node, ..attempts.began };
+            ProbeStatus::Finished => self.repeat_stage(),
+            ProbeStatus::Failed { node, message, cause } => {
+                let at = At { node, ..attempts.start };
                 let finding =
                     Finding { property: Property::Progress, at, facts: vec![Fact::new(at, message)] };
                 self.probes.failure = Some(ProbeFailure { finding, cause });
@@ -170,9 +180,9 @@ impl<S: System> World<S> {
     }
 
     /// Restores the counts of admin requests to those of the scenario.
-    pub(crate) fn discount_probes(&mut self) {
-        if let Some(orders) = self.probes.orders {
-            self.environment.tally.orders = orders;
+    pub(crate) fn restore_admin_counts(&mut self) {
+        if let Some(admin_counts) = self.probes.admin_counts {
+            self.environment.counters.admin_counts = admin_counts;
         }
     }
 }

@@ -1,0 +1,93 @@
+//! A copy of the whole cluster's state at one debugger stop. It stays valid after the run ends.
+
+use whitewater_check::observe::{Observation, Progress};
+use whitewater_check::types::{Entry, Index, Nanos, NodeId};
+use whitewater_sim::contract_types::HardState;
+use whitewater_sim::scene::{ClusterState, MessageInFlight, ProcessState};
+use whitewater_sim::trace::DiskState;
+
+#[doc(hidden)]
+pub use crate::compat::debug_paused::*;
+
+/// The state of the cluster at a debugger stop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PausedCluster {
+    /// The number of steps so far.
+    pub step: u32,
+    /// Virtual time in nanoseconds.
+    pub time: Nanos,
+    /// The nodes, by slot.
+    pub nodes: Vec<PausedNode>,
+    /// The messages in flight, including held messages.
+    pub flights: Vec<MessageInFlight>,
+}
+
+/// The state of a node at a debugger stop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PausedNode {
+    /// The slot of the node.
+    pub node: NodeId,
+    /// The node's observed Raft state after its last step.
+    pub look: Observation,
+    /// The simulator's state for the node: its process, its clock and its timers.
+    pub server: ProcessState,
+    /// The log, from index 1. If the node is down, the log on its disk.
+    pub log: Vec<Entry>,
+    /// The last index of this log that a snapshot covers. 0 if there is no snapshot.
+    pub covered: Index,
+    /// The durable term and vote.
+    pub hard_state: HardState,
+    /// The durable log, from index 1.
+    pub stored: Vec<Entry>,
+    /// The last index of the durable log that a snapshot covers. 0 if there is no snapshot.
+    pub covered_on_disk: Index,
+    /// The number of records that are written but not yet durable.
+    pub unsynced: usize,
+    /// The state of the disk.
+    pub disk: DiskState,
+    /// The leader's replication progress for each peer. Empty if the node is not the leader or its
+    /// system does not report progress.
+    pub progress: Vec<(NodeId, Progress)>,
+    /// The nodes that messages from this node do not reach, as a bit set.
+    pub cut_off: u64,
+}
+
+impl PausedCluster {
+    pub(crate) fn capture(cluster: &dyn ClusterState) -> Self {
+        Self {
+            step: cluster.step(),
+            time: cluster.time(),
+            nodes: node_ids(cluster).map(|node| PausedNode::capture(cluster, node)).collect(),
+            flights: cluster.flights(),
+        }
+    }
+}
+
+impl PausedNode {
+    fn capture(cluster: &dyn ClusterState, node: NodeId) -> Self {
+        let (look, server, stored) = (cluster.look(node), cluster.server(node), cluster.stored(node));
+        let peers = || node_ids(cluster).filter(|peer| *peer != node);
+        let entries = || (1..).map_while(|index| cluster.entry(node, index)).collect();
+        let on_disk: Vec<Entry> = (1..).map_while(|index| cluster.stored_entry(node, index)).collect();
+        let progress = |peer| cluster.progress(node, peer).map(|progress| (peer, progress));
+        let cut_off = peers().filter(|peer| !cluster.reaches(node, *peer));
+        Self {
+            node,
+            look,
+            server,
+            log: if server.up { entries() } else { on_disk.clone() },
+            hard_state: stored.hard_state,
+            covered: if server.up { cluster.covered(node) } else { stored.covered },
+            stored: on_disk,
+            covered_on_disk: stored.covered,
+            unsynced: stored.unsynced,
+            disk: stored.state,
+            progress: peers().filter_map(progress).collect(),
+            cut_off: cut_off.fold(0, |mask, peer| mask | peer.bit()),
+        }
+    }
+}
+
+fn node_ids(cluster: &dyn ClusterState) -> impl Iterator<Item = NodeId> + use<> {
+    (0..cluster.nodes()).map(NodeId)
+}

@@ -1,0 +1,152 @@
+//! Schedules taken from public bug reports, with the text that each explanation must and must not
+//! contain.
+
+use crate::why::{explain_seed, load_scenario, parse_scenario, render_lines};
+use whitewater_sim::verdict::Outcome;
+
+/// A schedule, its planted bug, and the required and forbidden text of its explanation.
+struct Case {
+    name: &'static str,
+    bug: Option<&'static str>,
+    schedule: &'static str,
+    required: &'static [&'static str],
+    forbidden: &'static [&'static str],
+}
+
+const CASES: &[Case] = &[
+    Case {
+        name: "an entry of an old leader arrives after the vote for a new one",
+        bug: Some("heeds-old-leaders"),
+        schedule: r#""nodes": 3, "run_for": "1s", "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "when": "n1.commit >= 1", "after": "60ms", "do": { "isolate": { "node": "n1" } }, "for": "20ms" },
+            { "when": "n1.commit >= 1", "after": "5ms", "do": { "request": { "node": "n1" } } },
+            { "when": "n1.last >= 2", "after": "16ms", "do": { "hold": { "from": "n1", "to": "n2", "kind": "append_entries", "term": 1 } } },
+            { "when": "n1.last >= 2", "do": { "drop": { "from": "n1", "to": "n3", "kind": "append_entries", "term": 1 } } },
+            { "at": "200ms", "do": { "timeout": { "node": "n3" } } },
+            { "when": "n3.role == leader", "do": { "drop": { "from": "n3", "to": "n2", "kind": "append_entries" } }, "for": "50ms" },
+            { "when": "n3.role == leader", "after": "5ms", "do": "release" } ],
+            "expect": [{ "finally": "logs equal" }]"#,
+        required: &["n2 accepts n1's AppendEntries (term 1, entry 2), although it is in term 2 breaks §5.1"],
+        forbidden: &["n3 sends n2 prevLogIndex"],
+    },
+    Case {
+        name: "a leader of an old term keeps a server from standing for election",
+        bug: Some("resets-timer-on-any-rpc"),
+        schedule: r#""nodes": 3, "run_for": "1s", "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "when": "n1.commit >= 1", "after": "60ms", "do": { "isolate": { "node": "n1", "one_way": "in" } }, "standing": true },
+            { "when": "n1.commit >= 1", "after": "70ms", "do": { "timeout": { "node": "n2" } } },
+            { "when": "n2.role == leader", "after": "100ms", "do": { "crash": { "node": "n2" } }, "for": "500ms" } ]"#,
+        required: &[
+            "n2 has started no election since the faults ended §5.2",
+            "n3 has started no election since the faults ended §5.2",
+            "n3 resets its election timer on n1's heartbeat (term 1, prevLogIndex 1), although it is in term 2 breaks §5.2",
+        ],
+        forbidden: &["commitIndex is 1 breaks"],
+    },
+    Case {
+        name: "an entry stays where the leader sends another one",
+        bug: Some("keeps-conflicting-entries"),
+        schedule: r#""nodes": 3, "run_for": "600ms", "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "30ms", "do": { "request": { "node": "n1", "count": 2 } } },
+            { "at": "100ms", "do": { "isolate": { "node": "n1" } }, "for": "200ms" },
+            { "at": "110ms", "do": { "request": { "node": "n1" } } },
+            { "at": "120ms", "do": { "timeout": { "node": "n2" } } },
+            { "at": "150ms", "do": { "request": { "node": "n2", "count": 2 } } } ]"#,
+        required: &[
+            "n1 accepts entry 4 (term 2) from n2 but keeps its conflicting entry 4 (term 1) breaks §5.3",
+        ],
+        forbidden: &["beyond its commitIndex"],
+    },
+    Case {
+        name: "a message comes twice",
+        bug: Some("appends-blindly"),
+        schedule: r#""nodes": 3, "run_for": "200ms", "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "10ms", "do": { "duplicate": { "kind": "append_entries", "to": "n2", "nth": 1, "takes": "5ms" } } },
+            { "when": "n1.commit >= 1", "after": "20ms", "do": { "request": { "node": "n1", "count": 2 } } } ]"#,
+        required: &[
+            "n1's AppendEntries to n2 is duplicated",
+            "n2 appends n1's entry 1 (term 1, no-op) at index 2, although it already has it breaks §5.3",
+        ],
+        forbidden: &["but its own log has"],
+    },
+    Case {
+        name: "a leader hears nobody for good",
+        bug: None,
+        schedule: r#""nodes": 3, "run_for": "1s", "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "100ms", "do": { "isolate": { "node": "n1", "one_way": "in" } }, "standing": true } ],
+            "expect": [{ "committed_at_least": 1000 }]"#,
+        required: &["a partition blocks messages to n1 from n2 and n3", "and it last acked index 2"],
+        forbidden: &[" breaks "],
+    },
+    Case {
+        name: "acknowledged before the disk has it",
+        bug: Some("forgets-log"),
+        schedule: r#""nodes": 3, "run_for": "1s", "disk": { "sync": "20ms", "crash_leaves": "nothing" }, "timeline": [
+            { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+            { "at": "200ms", "do": { "request": { "node": "n1", "count": 4 } } },
+            { "at": "206ms", "do": { "crash": { "node": "n3" } }, "for": "100ms" } ]"#,
+        required: &["n3 acks entry 2 to n1 before persisting it breaks figure 2"],
+        forbidden: &[],
+    },
+];
+
+#[test]
+fn explanation_blames_only_the_step_that_broke_the_rule() {
+    for Case { name, bug, schedule, required, forbidden } in CASES {
+        let scenario = parse_scenario(&format!(
+            r#"{{ "version": 1, "name": "case", "about": "{name}.", "seed": 1, "network": {{ "latency": "1ms" }}, {schedule} }}"#
+        ));
+        let (verdict, explanation) = explain_seed(&scenario, *bug, 1);
+        assert_ne!(verdict.outcome(), Outcome::Held, "{name}");
+        let rendered = render_lines(&explanation).join("\n");
+        required.iter().for_each(|required| {
+            assert!(rendered.contains(required), "{name}: nobody says `{required}`\n{rendered}")
+        });
+        forbidden.iter().for_each(|forbidden| {
+            assert!(!rendered.contains(forbidden), "{name}: `{forbidden}` is false\n{rendered}")
+        });
+    }
+}
+
+/// Delayed vote requests and repeated forced elections are correct behaviour. The runs fail only
+/// because the expectation is impossible to meet.
+#[test]
+fn unmet_expectation_of_a_correct_cluster_blames_no_step() {
+    for timeline in [
+        r#"{ "at": "10ms", "do": { "timeout": { "node": "n1" } } },
+           { "at": "100ms", "do": { "delay": { "kind": "request_vote", "to": "n3", "takes": "20ms" } }, "standing": true }"#,
+        r#"{ "at": "10ms", "do": { "timeout": { "node": "n1" } } }, { "at": "50ms", "do": { "timeout": { "node": "n2" } } },
+           { "at": "90ms", "do": { "timeout": { "node": "n3" } } }"#,
+    ] {
+        let scenario = parse_scenario(&format!(
+            r#"{{ "version": 1, "name": "fine", "about": "Nothing is wrong.", "nodes": 5, "seed": 1, "run_for": "500ms",
+                 "network": {{ "latency": "1ms" }}, "timeline": [{timeline}], "expect": [{{ "finally": "term > 1000" }}] }}"#
+        ));
+        let (verdict, explanation) = explain_seed(&scenario, None, 1);
+        assert_eq!(verdict.outcome(), Outcome::Unmet);
+        let rendered = render_lines(&explanation).join("\n");
+        assert!(
+            rendered.ends_with("was not true at any time so far") && !rendered.contains(" breaks"),
+            "{rendered}"
+        );
+    }
+}
+
+/// The lease holder's clock runs at half speed, and `lease_drift` allows no drift. The stale read
+/// is real, but the node broke no rule.
+#[test]
+fn stale_read_from_excess_clock_drift_blames_no_step() {
+    let (verdict, explanation) = explain_seed(&load_scenario("leadership/stale-lease"), None, 1);
+    assert!(verdict.violations().next().is_some());
+    assert!(explanation.lines.iter().all(|line| !line.broken), "{:#?}", render_lines(&explanation));
+    assert!(
+        render_lines(&explanation)
+            .iter()
+            .any(|line| line.contains("clock drift exceeds what its lease allows"))
+    );
+}

@@ -1,0 +1,286 @@
+//! Everyday use of the command: files, folders, pipes, colours and signals.
+
+use crate::common::{CALM_JSON, SCENARIOS, cli_command, path_str, stderr, stdout, temp_dir_with, whitewater};
+use assert_cmd::Command;
+use serde_json::Value;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Read};
+use std::process::{Command as Process, Stdio};
+
+#[test]
+fn all_built_in_scenarios_pass() {
+    let output = whitewater(&["run", SCENARIOS]);
+    let text = stdout(&output);
+    assert_eq!(output.status.code(), Some(0), "{text}{}", stderr(&output));
+    let passed = text.lines().filter(|line| line.starts_with("PASS ")).count();
+    assert_eq!(passed, whitewater_built_in::ALL.len(), "{text}");
+    assert!(text.contains(&format!(": {passed} runs passed, 0 failed")), "{text}");
+    assert!(text.contains("PASS election/first-leader "), "{text}");
+}
+
+#[test]
+fn digest_is_independent_of_trace_and_runner_flags() {
+    let digest = |extra: &[&str]| {
+        let file = format!("{SCENARIOS}/partition/split-brain.json");
+        let output = whitewater(&[&["run", &file, "--seed", "7", "--format", "json"], extra].concat());
+        assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+        let value: Value = serde_json::from_slice(&output.stdout).unwrap();
+        value["scenarios"][0]["digest"].as_str().map(str::to_owned).unwrap()
+    };
+    let baseline = digest(&[]);
+    assert!(baseline.starts_with("0x") && baseline.len() == 18, "{baseline}");
+    for extra in
+        [&["--trace", "full"][..], &["--trace", "none"], &["--twice"], &["-j", "1", "--stop", "early"]]
+    {
+        assert_eq!(digest(extra), baseline, "{extra:?}");
+    }
+}
+
+#[test]
+fn planted_bug_is_found_and_the_printed_command_reproduces_it() {
+    let scenario = format!("{SCENARIOS}/campaign/default.json");
+    let output = whitewater(&["run", &scenario, "--seeds", "1..20", "--bug", "truncates-matching"]);
+    assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
+    let text = stdout(&output);
+    let explanation = |text: &str| {
+        let lines = text[text.rfind("  Seed ").unwrap()..].lines();
+        let steps =
+            lines.take_while(|line| !line.starts_with("  Also") && !line.starts_with("  whitewater "));
+        steps.map(str::to_owned).collect::<Vec<_>>()
+    };
+    let replay = text.lines().rev().find_map(|line| line.strip_prefix("  whitewater ")).unwrap();
+    let rerun = whitewater(&replay.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(rerun.status.code(), Some(1));
+    assert_eq!(explanation(&stdout(&rerun)), explanation(&text));
+    assert!(explanation(&text).len() > 2, "{text}");
+}
+
+#[test]
+fn usage_errors_exit_with_2() {
+    for args in [
+        &["run"][..],
+        &["run", SCENARIOS, "--seed", "x"],
+        &["run", SCENARIOS, "--seeds", "5..1"],
+        &["run", SCENARIOS, "--seeds", "1..2", "--seed", "1"],
+        &["run", SCENARIOS, "--system", "unheard-of"],
+        &["run", "/no/such/file.json"],
+        &["run", SCENARIOS, "-j", "0"],
+        &["list", "everything"],
+        &["list", "faults", "foo"],
+        &[],
+    ] {
+        let output = whitewater(args);
+        assert_eq!(output.status.code(), Some(2), "{args:?}");
+        assert!(output.stdout.is_empty() && !output.stderr.is_empty(), "{args:?}");
+    }
+}
+
+#[test]
+fn an_unknown_bug_gets_a_suggestion_and_a_pointer_to_the_list() {
+    let scenario = format!("{SCENARIOS}/campaign/default.json");
+    let errors_for = |extra: &[&str]| {
+        let output = whitewater(&[&["run", &scenario], extra].concat());
+        assert_eq!(output.status.code(), Some(2));
+        stderr(&output)
+    };
+    let typo = errors_for(&["--bug", "forget-vote"]);
+    assert!(typo.contains("did you mean `forgets-vote`? see `whitewater list bugs`"), "{typo}");
+    let node_typo = errors_for(&["--bug", "n2.forget-vote"]);
+    assert!(node_typo.contains("did you mean `forgets-vote`? "), "{node_typo}");
+    let unknown_node = errors_for(&["--bug", "n63.forgets-vote", "--seed", "1"]);
+    assert!(
+        unknown_node.contains("refers to a node outside this 5-node cluster")
+            && !unknown_node.contains("did you mean"),
+        "{unknown_node}"
+    );
+    let no_match = errors_for(&["--bug", "x"]);
+    assert!(no_match.ends_with("has no bug `x`; see `whitewater list bugs`\n"), "{no_match}");
+    let other_system = errors_for(&["--bug", "forgets-vote", "--system", "noraft"]);
+    assert!(
+        other_system.contains("noraft has no bug") && other_system.contains("see `whitewater list bugs`"),
+        "{other_system}"
+    );
+    for threads in ["0", "1025", "4000000000", "many"] {
+        let errors = errors_for(&["-j", threads]);
+        assert!(errors.contains("a number of threads from 1 to 1024"), "{errors}");
+    }
+}
+
+#[test]
+fn trace_flag_with_multiple_seeds_prints_a_note() {
+    let folder = temp_dir_with("many-traces", &[("calm.json", CALM_JSON)]);
+    let errors_for =
+        |seeds| stderr(&whitewater(&["run", path_str(&folder), "--trace", "full", "--seeds", seeds]));
+    assert!(errors_for("2").contains("note: --trace needs a single seed"), "{}", errors_for("2"));
+    assert_eq!(errors_for("1"), "");
+}
+
+#[test]
+fn every_invalid_file_is_reported_and_nothing_runs() {
+    let files = [
+        ("a.json", CALM_JSON),
+        ("b.json", "{\n  \"version\": 1,\n  \"nodez\": 3\n}"),
+        ("c/d.json", "{ \"version\": 1,"),
+        ("empty.json", ""),
+        ("x.schema.json", "not looked at"),
+    ];
+    let folder = temp_dir_with("wrong", &files);
+    fs::write(folder.join("latin.json"), b"{\n \"name\": \"\xe4\" }").unwrap();
+    let output = whitewater(&["run", path_str(&folder)]);
+    assert_eq!(output.status.code(), Some(2));
+    assert!(output.stdout.is_empty());
+    let messages = stderr(&output);
+    for location in ["b.json:3:", "c/d.json:1:", "empty.json:1:", "latin.json:2:11", "nodez"] {
+        assert!(messages.contains(location), "{location} is missing in:\n{messages}");
+    }
+    assert!(!messages.contains("schema.json"), "{messages}");
+}
+
+#[test]
+fn scenarios_in_a_folder_are_named_and_sorted_by_path() {
+    let folder =
+        temp_dir_with("order", &[("b/z.json", CALM_JSON), ("a.json", CALM_JSON), ("b/a.json", CALM_JSON)]);
+    let output = stdout(&whitewater(&["run", path_str(&folder), path_str(&folder.join("a.json"))]));
+    let names: Vec<&str> = output.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
+    assert_eq!(names, ["a", "b/a", "b/z", "calm", "built-in"]);
+}
+
+#[cfg(unix)]
+#[test]
+fn symlink_cycles_are_traversed_once() {
+    let folder = temp_dir_with("circle", &[("a/calm.json", CALM_JSON)]);
+    std::os::unix::fs::symlink(&folder, folder.join("a/up")).unwrap();
+    std::os::unix::fs::symlink("self", folder.join("self")).unwrap();
+    let output = whitewater(&["run", path_str(&folder)]);
+    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    assert!(stdout(&output).contains("PASSED built-in Raft: 1 run passed, 0 failed"));
+}
+
+#[test]
+fn colour_follows_the_flag_and_environment_variables() {
+    let folder = temp_dir_with("colour", &[("calm.json", CALM_JSON)]);
+    let has_colour = |args: &[&str], variable: Option<(&str, &str)>| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
+        command.args(["run", path_str(&folder)]).args(args).envs(variable);
+        command.output().unwrap().stdout.contains(&0x1b)
+    };
+    assert!(!has_colour(&[], None));
+    assert!(has_colour(&["--color", "always"], None));
+    assert!(has_colour(&[], Some(("CLICOLOR_FORCE", "1"))));
+    assert!(!has_colour(&["--color", "never"], Some(("CLICOLOR_FORCE", "1"))));
+    assert!(!has_colour(&[], Some(("CLICOLOR_FORCE", "0"))), "0 forces nothing");
+    let usage_error = |forced| {
+        cli_command(&["run", "--no-such-option"]).env("CLICOLOR_FORCE", forced).output().unwrap().stderr
+    };
+    assert!(usage_error("1").contains(&0x1b) && !usage_error("0").contains(&0x1b), "nor in messages");
+    assert!(!has_colour(&[], Some(("NO_COLOR", "1"))));
+}
+
+#[test]
+fn quiet_prints_only_the_summary_and_verbose_adds_measurements() {
+    let folder = temp_dir_with("talk", &[("calm.json", CALM_JSON)]);
+    assert_eq!(
+        stdout(&whitewater(&["run", "-q", path_str(&folder)])),
+        "PASSED built-in Raft: 1 run passed, 0 failed\n"
+    );
+    let verbose = stdout(&whitewater(&["run", "-v", path_str(&folder)]));
+    assert!(
+        verbose.contains("expect leader within 2.000s: 176.3ms") && verbose.contains("digest 0x"),
+        "{verbose}"
+    );
+}
+
+#[test]
+fn higher_trace_levels_print_more_lines() {
+    let folder = temp_dir_with("trace", &[("calm.json", CALM_JSON)]);
+    let line_count =
+        |detail: &str| stdout(&whitewater(&["run", path_str(&folder), "--trace", detail])).lines().count();
+    let (none, short, full) = (line_count("none"), line_count("short"), line_count("full"));
+    assert_eq!(none, 2);
+    assert!(short > 20 && full > 2 * short, "{short} {full}");
+}
+
+#[test]
+fn seeds_0_and_u64_max_are_accepted() {
+    let folder = temp_dir_with("seeds", &[("calm.json", CALM_JSON)]);
+    for (option, seeds) in [
+        ("--seed", "0"),
+        ("--seed", "0xffffffffffffffff"),
+        ("--seeds", "18446744073709551614..18446744073709551615"),
+        ("--seeds", "0..1"),
+    ] {
+        let output = whitewater(&["run", path_str(&folder), option, seeds]);
+        assert_eq!(output.status.code(), Some(0), "{seeds}: {}", stderr(&output));
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn full_disk_exits_with_74() {
+    let dev_full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
+    let folder = temp_dir_with("full", &[("calm.json", CALM_JSON)]);
+    let run = ["run", path_str(&folder)];
+    for args in [&run[..], &["list", "markers"], &["--help"], &[&run[..], &["--format", "json"]].concat()] {
+        let status = cli_command(args).stdout(dev_full()).stderr(Stdio::null()).status().unwrap();
+        assert_eq!(status.code(), Some(74), "{args:?}");
+    }
+    let unwritable = whitewater(&["run", path_str(&folder), "-o", "/no/such/folder/out"]);
+    assert_eq!(unwritable.status.code(), Some(74));
+}
+
+#[test]
+fn closed_stdout_pipe_is_not_an_error() {
+    let folder = temp_dir_with("closed", &[("a.json", CALM_JSON), ("b.json", CALM_JSON)]);
+    let mut child = cli_command(&["run", path_str(&folder), "--trace", "full"])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    drop(child.stdout.take());
+    let mut messages = String::new();
+    child.stderr.take().unwrap().read_to_string(&mut messages).unwrap();
+    assert_eq!(child.wait().unwrap().code(), Some(0));
+    assert_eq!(messages, "");
+}
+
+#[cfg(unix)]
+#[test]
+fn sigint_exits_with_130_and_prints_partial_results() {
+    let folder = temp_dir_with("interrupted", &[("calm.json", CALM_JSON)]);
+    let mut child = cli_command(&["run", path_str(&folder), "--seeds", "0..0xffffffffffffffff"])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut first_line = String::new();
+    BufReader::new(child.stderr.take().unwrap()).read_line(&mut first_line).unwrap();
+    let kill_status = Process::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
+    assert!(kill_status.success());
+    assert!(first_line.ends_with(", seeds 0..18446744073709551615\n"), "{first_line}");
+    let mut results = String::new();
+    child.stdout.take().unwrap().read_to_string(&mut results).unwrap();
+    assert_eq!(child.wait().unwrap().code(), Some(130));
+    assert!(
+        results.contains(" runs finished\nINTERRUPTED ") && results.contains(" unfinished; "),
+        "{results}"
+    );
+}
+
+#[test]
+fn list_prints_systems_bugs_properties_markers_and_scenarios() {
+    for (topic, expected) in [
+        ("systems", "noraft"),
+        ("bugs", "commits-older-term"),
+        ("properties", "state_machine_safety"),
+        ("markers", "truncated"),
+    ] {
+        let output = whitewater(&["list", topic]);
+        assert_eq!(output.status.code(), Some(0));
+        assert!(stdout(&output).lines().any(|line| line.starts_with(expected)), "{topic}");
+    }
+    let bugs = stdout(&whitewater(&["list", "bugs"]));
+    assert!(bugs.contains("No public report found.") && !bugs.contains("Seen in ."), "{bugs}");
+    let scenarios = stdout(&whitewater(&["list", "scenarios", SCENARIOS]));
+    assert!(scenarios.lines().any(|line| line.starts_with("campaign/default ")), "{scenarios}");
+    assert_eq!(whitewater(&["list", "scenarios", "/no/such"]).status.code(), Some(2));
+}

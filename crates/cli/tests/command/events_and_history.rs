@@ -1,0 +1,223 @@
+//! The `--events` and `--history` files, parsed as plain NDJSON, as an external tool would.
+
+use crate::common::{
+    CALM_JSON, SCENARIOS, STORMY_JSON, path_str, stderr, temp_dir, temp_dir_with, whitewater,
+};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+/// Parses an NDJSON file.
+fn read_ndjson(file: &Path) -> Vec<Value> {
+    let text = fs::read_to_string(file).expect("it was written");
+    text.lines().map(|line| serde_json::from_str(line).expect("every line is a document")).collect()
+}
+
+/// Runs a scenario with `option` (`--events` or `--history`), and returns the exported lines.
+fn run_and_export(name: &str, option: &str, scenario: &str, extra: &[&str]) -> Vec<Value> {
+    let (folder, source) = (temp_dir(name), temp_dir_with(&format!("{name}-in"), &[("a.json", scenario)]));
+    let file = folder.join("lines.ndjson");
+    let args = ["run", path_str(&source.join("a.json")), option, path_str(&file)].map(str::to_owned);
+    let args: Vec<&str> = args.iter().map(String::as_str).chain(extra.iter().copied()).collect();
+    let output = whitewater(&args);
+    let outcome = match output.status.code() {
+        Some(0) => "held",
+        Some(1) => "violated",
+        other => panic!("{other:?}: {}", String::from_utf8_lossy(&output.stdout)),
+    };
+    assert_eq!(fs::read_dir(folder).map(Iterator::count).ok(), Some(1), "nothing else is left behind");
+    let lines = read_ndjson(&file);
+    let verdict = lines.last().expect("there are some");
+    assert_eq!((&verdict["line"], &verdict["outcome"]), (&"verdict".into(), &outcome.into()));
+    lines
+}
+
+#[test]
+fn events_are_in_time_order_and_causes_precede_effects() {
+    let lines = run_and_export("events", "--events", STORMY_JSON, &["--seed", "3"]);
+    let [header, events @ .., verdict] = &lines[..] else { panic!("{lines:?}") };
+    assert_eq!((&header["format"], &header["version"]), (&"whitewater/events".into(), &1.into()));
+    assert_eq!(
+        (&header["scenario"], &header["seed"], &header["system"]),
+        (&"stormy".into(), &"3".into(), &"whitewater".into())
+    );
+    let (mut time, mut steps, mut with_cause) = (0, BTreeSet::new(), 0);
+    for event in events {
+        assert_eq!(event["line"], "event");
+        let now = event["time_ns"].as_u64().expect("it has a time");
+        assert!(now >= time, "{event} after {time}");
+        time = now;
+        if let Some(cause) = event["cause"].as_u64() {
+            assert!(steps.contains(&cause), "nothing is known of the cause of {event}");
+            with_cause += 1;
+        }
+        steps.insert(event["step"].as_u64().expect("it has a step"));
+        let has_raw_field = ["a", "b"].iter().any(|name| event.get(name).is_some());
+        assert!(!has_raw_field && event["what"].is_string(), "{event}");
+    }
+    assert_eq!(steps, (1..=verdict["steps"].as_u64().unwrap()).collect(), "no step is missing");
+    assert!(with_cause > events.len() / 10, "only {with_cause} of {} have a cause", events.len());
+    assert!(events.len() > 4_096, "the whole trace and not its end");
+}
+
+#[test]
+fn events_file_ends_with_a_verdict_that_names_the_violation() {
+    let figure_8 = fs::read_to_string(format!("{SCENARIOS}/paper/figure-8.json")).unwrap();
+    let bug = ["--bug", "commits-older-term", "--trace", "none"];
+    let verdict = run_and_export("events-violated", "--events", &figure_8, &bug).pop().unwrap();
+    assert_eq!(verdict["violation"], "leader_completeness", "{verdict}");
+    assert_eq!(verdict["early"][0], "committed_by_the_rule");
+}
+
+#[test]
+fn events_flag_does_not_change_the_output() {
+    let folder = temp_dir_with("events-beside", &[("calm.json", CALM_JSON)]);
+    let (file, events) = (folder.join("calm.json"), folder.join("events.ndjson"));
+    let run = |extra: &[&str]| whitewater(&[&["run", path_str(&file)], extra].concat()).stdout;
+    assert_eq!(run(&["--events", path_str(&events)]), run(&[]));
+    assert_eq!(run(&["--events", path_str(&events), "--trace", "short"]), run(&["--trace", "short"]));
+}
+
+#[test]
+fn events_flag_requires_a_single_run() {
+    let folder = temp_dir_with("events-of-many", &[("a.json", CALM_JSON), ("b.json", CALM_JSON)]);
+    let (single, file) = (folder.join("a.json"), folder.join("x.ndjson"));
+    for (args, runs) in [(vec![path_str(&folder)], 2), (vec![path_str(&single), "--seeds", "1..7"], 7)] {
+        let output = whitewater(&[&["run"], &args[..], &["--events", path_str(&file)]].concat());
+        assert_eq!(output.status.code(), Some(2));
+        let expected =
+            format!("error: --events needs a single run, not {runs}; pass one scenario and one --seed\n");
+        assert_eq!(stderr(&output), expected);
+        assert!(!file.exists());
+    }
+}
+
+#[test]
+fn unwritable_events_file_exits_with_74_and_a_one_line_error() {
+    let folder = temp_dir_with("events-nowhere", &[("a.json", CALM_JSON)]);
+    let file = folder.join("a.json");
+    let run = |events: &str, extra: &[&str]| {
+        let output = whitewater(&[&["run", path_str(&file), "--events", events], extra].concat());
+        (output.status.code(), stderr(&output))
+    };
+    let (code, errors) = run("/no/such/folder/x", &[]);
+    assert_eq!(code, Some(74));
+    assert!(
+        errors.starts_with("error: cannot write /no/such/folder/x: ") && errors.lines().count() == 1,
+        "{errors}"
+    );
+    assert_eq!(run("/dev/full", &[]).0, Some(74));
+    assert_eq!(run(path_str(&file), &[]).0, Some(2), "the scenario stays");
+    assert_eq!(fs::read_to_string(&file).unwrap(), CALM_JSON);
+    let (code, errors) = run("-", &[]);
+    assert_eq!(
+        (code, errors.as_str()),
+        (Some(2), "error: --events and the results cannot both be written to -\n")
+    );
+    let results = folder.join("results.json");
+    assert_eq!(run("-", &["-o", path_str(&results)]).0, Some(0));
+}
+
+/// Parses a number that is encoded as a string because it may exceed 2^53.
+fn parse_u64(value: &Value) -> u64 {
+    value.as_str().and_then(|text| text.parse().ok()).expect("it is a number in a string")
+}
+
+/// An independent implementation of the key-value semantics that the file's header describes.
+/// Returns the key's new value and the operation's result.
+fn apply_to_model(stored: u64, line: &Value) -> (u64, u64) {
+    match line["operation"].as_str().expect("it has a name") {
+        "get" => (stored, stored),
+        "put" => (parse_u64(&line["value"]), 0),
+        "append" => {
+            let appended =
+                stored.wrapping_mul(11_400_714_819_323_198_485).wrapping_add(parse_u64(&line["value"]));
+            (appended, appended)
+        }
+        "compare_and_set" if stored == parse_u64(&line["expected"]) => (parse_u64(&line["value"]), stored),
+        "compare_and_set" => (stored, stored),
+        other => panic!("the header knows no operation {other}"),
+    }
+}
+
+/// Applies `operations` in order, and returns the first whose result differs from the model's.
+fn first_mismatch<'a>(operations: &[&'a Value]) -> Option<&'a Value> {
+    let mut stored: BTreeMap<u64, u64> = BTreeMap::new();
+    for line in operations {
+        let value = stored.entry(line["key"].as_u64().expect("it has a key")).or_default();
+        let (new_value, result) = apply_to_model(*value, line);
+        *value = new_value;
+        if !line["result"].is_null() && parse_u64(&line["result"]) != result {
+            return Some(line);
+        }
+    }
+    None
+}
+
+/// The operations of a history, sorted by `field`. Those without the field are omitted.
+fn sorted_by<'a>(lines: &'a [Value], field: &str) -> Vec<&'a Value> {
+    let mut operations: Vec<&Value> =
+        lines.iter().filter(|line| line["line"] == "operation" && line[field].is_u64()).collect();
+    operations.sort_by_key(|line| line[field].as_u64());
+    operations
+}
+
+#[test]
+fn single_client_history_matches_the_model_in_response_order() {
+    let slow_client = CALM_JSON.replace("\"every\": \"100ms\"", "\"every\": \"700ms\"").replace("3s", "30s");
+    let mut lines = run_and_export("history-alone", "--history", &slow_client, &["--seed", "2"]);
+    assert_eq!((&lines[0]["format"], &lines[0]["seed"]), (&"whitewater/history".into(), &"2".into()));
+    assert_eq!(lines[0]["operations"].as_object().map(serde_json::Map::len), Some(4));
+    let answered = sorted_by(&lines, "answered_order");
+    assert!(answered.len() > 30, "only {} answers", answered.len());
+    for pair in answered.windows(2) {
+        assert!(pair[0]["answered_order"].as_u64() < pair[1]["invoked_order"].as_u64(), "{pair:?} overlap");
+    }
+    assert_eq!(first_mismatch(&answered), None);
+    let forged =
+        lines.iter_mut().filter(|line| line["operation"] == "append").nth(2).expect("there are some");
+    forged["result"] = "7".into();
+    let forged = forged.clone();
+    assert_eq!(first_mismatch(&sorted_by(&lines, "answered_order")), Some(&forged));
+}
+
+#[test]
+fn concurrent_history_is_linearizable_in_log_order() {
+    let lines = run_and_export("history-many", "--history", STORMY_JSON, &["--seed", "3"]);
+    let applied = sorted_by(&lines, "index");
+    assert!(applied.len() > 300, "only {} were applied", applied.len());
+    assert_eq!(first_mismatch(&applied), None);
+    let unknown = lines.iter().filter(|line| line["line"] == "operation" && line["result"].is_null()).count();
+    assert!(unknown > 0, "somebody never learnt what became of a request");
+    let answered = sorted_by(&lines, "answered_order");
+    let mut responses = answered.iter().peekable();
+    let mut max_completed_index = 0;
+    for invocation in sorted_by(&lines, "invoked_order") {
+        while let Some(response) = responses
+            .next_if(|response| response["answered_order"].as_u64() < invocation["invoked_order"].as_u64())
+        {
+            max_completed_index = response["index"]
+                .as_u64()
+                .max(Some(max_completed_index))
+                .expect("it was answered from the log");
+        }
+        assert!(
+            invocation["index"].as_u64().is_none_or(|index| index > max_completed_index),
+            "{invocation} after [{max_completed_index}]"
+        );
+    }
+}
+
+#[test]
+fn judge_flag_adds_a_linearizability_search() {
+    let folder = temp_dir_with("judged", &[("calm.json", CALM_JSON)]);
+    let run = |extra: &[&str]| {
+        let output = whitewater(&[&["run", path_str(&folder.join("calm.json")), "-v"], extra].concat());
+        (output.status.code(), String::from_utf8(output.stdout).expect("it is text"))
+    };
+    let expected = "expect linearizability search finishes: the history is linearizable";
+    let (code, text) = run(&["--judge"]);
+    assert!(code == Some(0) && text.contains(expected), "{text}");
+    assert!(!run(&[]).1.contains(expected));
+}

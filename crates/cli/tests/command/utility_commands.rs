@@ -1,0 +1,288 @@
+//! The supporting commands (`check`, `new`, `list`, `schema`, `completions`), `--set`, and
+//! machine-readable output.
+
+use crate::common::{CALM_JSON, SCENARIOS, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater};
+use expect_test::expect_file;
+use serde_json::Value;
+use std::fs;
+
+/// A valid scenario with a value that causes a warning.
+fn scenario_with_warning() -> String {
+    CALM_JSON.replace("\"nodes\": 3", r#""nodes": 3, "network": { "latency": "400ms" }"#)
+}
+
+fn parse_json(text: &[u8]) -> Value {
+    serde_json::from_slice(text).expect("it is one document")
+}
+
+fn parse_ndjson(text: &str) -> Vec<Value> {
+    text.lines().map(|line| serde_json::from_str(line).expect("every line is a document")).collect()
+}
+
+#[test]
+fn check_lists_valid_scenarios_and_prints_warnings() {
+    let fixed_seed = CALM_JSON.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
+    let folder = temp_dir_with("check", &[("a/calm.json", CALM_JSON), ("story.json", &fixed_seed)]);
+    let output = whitewater(&["check", path_str(&folder)]);
+    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    let expected = "  ok   a/calm  any seed     Nothing happens.\n  ok   story   seed 8 only  Nothing happens.\n  2 files, 2 ok\n";
+    assert_eq!(stdout(&output), expected);
+    assert_eq!(stderr(&output), "");
+    fs::write(folder.join("doubtful.json"), scenario_with_warning()).unwrap();
+    let output = whitewater(&["check", "-q", path_str(&folder)]);
+    assert_eq!(output.status.code(), Some(0));
+    assert_eq!(stdout(&output), "  3 files, 3 ok, 1 warning\n");
+    assert!(stderr(&output).starts_with("warning: ") && stderr(&output).contains("doubtful.json:1:"));
+}
+
+#[test]
+fn check_prints_one_ndjson_line_per_file_and_a_summary() {
+    let folder = temp_dir_with(
+        "check-lines",
+        &[("a.json", CALM_JSON), ("b.json", "{"), ("c.json", &scenario_with_warning())],
+    );
+    let output = whitewater(&["check", path_str(&folder), "--format", "ndjson"]);
+    assert_eq!((output.status.code(), stderr(&output)), (Some(2), String::new()));
+    let lines = parse_ndjson(&stdout(&output));
+    assert!(lines.iter().all(|line| line["format"] == "whitewater/check" && line["version"] == 1));
+    let kinds: Vec<&Value> = lines.iter().map(|line| &line["line"]).collect();
+    assert_eq!(kinds, ["file", "file", "file", "summary"]);
+    assert_eq!(lines[0]["scenario"]["name"], "calm", "its own, and not that of its file");
+    assert_eq!(lines[1]["scenario"], Value::Null);
+    assert_eq!(lines[1]["remarks"][0]["severity"], "error");
+    assert_eq!(lines[2]["remarks"][0]["severity"], "warning");
+    assert_eq!(lines[3]["summary"], parse_json(br#"{ "files": 3, "ok": 2, "wrong": 1, "warnings": 1 }"#));
+    assert_eq!(lines[3]["exit"], 2);
+}
+
+#[test]
+fn run_prints_warnings_unless_quiet() {
+    let folder = temp_dir_with("warned", &[("a.json", &scenario_with_warning())]);
+    let run = |extra: &[&str]| stderr(&whitewater(&[&["run", path_str(&folder)], extra].concat()));
+    assert!(run(&[]).starts_with("warning: "), "{}", run(&[]));
+    assert_eq!(run(&["-q"]), "");
+}
+
+#[test]
+fn new_scenario_passes_unmodified() {
+    let folder = temp_dir("new");
+    let file = folder.join("mine.json");
+    let output = whitewater(&["new", "my-first", "-o", path_str(&file)]);
+    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    assert!(fs::read_to_string(&file).unwrap().contains("\"name\": \"my-first\""));
+    let run = whitewater(&["run", path_str(&file), "--seeds", "1..40", "--progress", "none"]);
+    let banner = format!("Testing built-in Raft on {}, seeds 1..40\n", file.display());
+    assert_eq!((run.status.code(), stderr(&run)), (Some(0), banner));
+    assert!(stdout(&run).contains("PASSED built-in Raft: 40 runs passed, 0 failed"), "{}", stdout(&run));
+}
+
+#[test]
+fn new_never_overwrites_an_existing_file() {
+    let folder = temp_dir_with("new-over", &[("mine.json", "precious")]);
+    let file = folder.join("mine.json");
+    let output = whitewater(&["new", "mine", "-o", path_str(&file)]);
+    assert_eq!(output.status.code(), Some(2));
+    assert!(stderr(&output).contains("already exists; choose another name"), "{}", stderr(&output));
+    assert_eq!(fs::read_to_string(&file).unwrap(), "precious");
+    let unwritable = whitewater(&["new", "mine", "-o", "/no/such/folder/mine.json"]);
+    assert_eq!(unwritable.status.code(), Some(74));
+    let misnamed = folder.join("other.json");
+    let refused = whitewater(&["new", "Bad Name", "-o", path_str(&misnamed)]);
+    assert_eq!(refused.status.code(), Some(2));
+    let errors = stderr(&refused);
+    assert!(errors.contains("a to z, 0 to 9 and dashes") && !errors.contains("starter.json"), "{errors}");
+    assert!(!misnamed.exists());
+}
+
+#[test]
+fn new_can_write_the_scenario_to_stdout() {
+    let output = whitewater(&["new", "mine", "-o", "-"]);
+    assert_eq!(output.status.code(), Some(0));
+    assert!(stdout(&output).starts_with('{') && stdout(&output).ends_with("}\n"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("\"name\": \"mine\""));
+}
+
+#[test]
+fn new_from_copies_a_scenario_under_a_new_name() {
+    let folder = temp_dir("new-from");
+    let (source, file) = (format!("{SCENARIOS}/partition/split-brain.json"), folder.join("mine.json"));
+    assert_eq!(whitewater(&["new", "mine", "--from", &source, "-o", path_str(&file)]).status.code(), Some(0));
+    let original = fs::read_to_string(source).unwrap();
+    let renamed = original.replacen("\"name\": \"split-brain\"", "\"name\": \"mine\"", 1);
+    assert_ne!(renamed, original);
+    let text = fs::read_to_string(&file).unwrap();
+    let without_schema =
+        |text: &str| text.lines().filter(|line| !line.contains("$schema")).collect::<String>();
+    assert_eq!(without_schema(&text), without_schema(&renamed));
+    let schema = text.split("\"$schema\": \"").nth(1).and_then(|rest| rest.split('"').next()).unwrap();
+    let schema = folder.join(schema).canonicalize().unwrap();
+    assert_eq!(schema, fs::canonicalize(format!("{SCENARIOS}/scenario.schema.json")).unwrap());
+    assert_eq!(whitewater(&["new", "x", "--from", "/no/such.json"]).status.code(), Some(2));
+}
+
+#[test]
+fn list_gives_the_same_items_in_json_ndjson_and_text() {
+    for topic in ["scenarios", "systems", "properties", "faults", "bugs", "markers", "measures"] {
+        let paths = if topic == "scenarios" { &[SCENARIOS][..] } else { &[] };
+        let list = |format| whitewater(&[&["list", topic, "--format", format], paths].concat());
+        let document = parse_json(&list("json").stdout);
+        assert_eq!((&document["format"], &document["topic"]), (&"whitewater/list".into(), &topic.into()));
+        let items = document["items"].as_array().unwrap();
+        let lines = parse_ndjson(&stdout(&list("ndjson")));
+        assert_eq!(items.len(), lines.len());
+        let human = stdout(&list("human"));
+        for (item, line) in items.iter().zip(&lines) {
+            let name = item["name"].as_str().unwrap();
+            assert_eq!(line["name"], name);
+            assert!(!item["about"].as_str().unwrap().is_empty(), "{topic} {name}");
+            let names_item = |line: &str| {
+                line.split(' ').next().and_then(|path| path.split('/').next_back()) == Some(name)
+            };
+            assert!(human.lines().any(names_item), "{topic} {name}");
+            assert_eq!(item["file"].is_string(), topic == "scenarios");
+            assert_eq!(item["example"].is_string(), topic == "faults");
+        }
+    }
+}
+
+#[test]
+fn schema_prints_the_scenario_json_schema() {
+    let schema = parse_json(&whitewater(&["schema"]).stdout);
+    assert!(schema["properties"]["timeline"].is_object(), "{schema}");
+    let file = temp_dir("schema").join("scenario.schema.json");
+    assert_eq!(whitewater(&["schema", "-o", path_str(&file)]).status.code(), Some(0));
+    assert_eq!(parse_json(&fs::read(&file).unwrap()), schema);
+}
+
+#[test]
+fn shell_completions_include_commands_options_and_bug_names() {
+    for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
+        let output = whitewater(&["completions", shell]);
+        assert_eq!(output.status.code(), Some(0));
+        let script = stdout(&output);
+        for expected in ["whitewater", "check", "seeds", "completions"] {
+            assert!(script.contains(expected), "{expected} is missing for {shell}");
+        }
+    }
+    let bash = stdout(&whitewater(&["completions", "bash"]));
+    assert!(bash.contains("forgets-vote") && bash.contains("noraft"), "names are offered, not files");
+    let fish = stdout(&whitewater(&["completions", "fish"]));
+    for (command, offered) in [("export", "svg"), ("list", "bugs"), ("completions", "zsh"), ("new", "")] {
+        let prefix =
+            format!("complete -c whitewater -n \"__fish_whitewater_using_subcommand {command}; and not ");
+        let completion =
+            fish.lines().find(|line| line.starts_with(&prefix)).expect("it says what comes first");
+        assert!(
+            completion.contains(" -f -a ") && completion.contains(offered),
+            "files are offered: {completion}"
+        );
+    }
+    for command in ["run", "fuzz", "why", "export", "report"] {
+        let prefix =
+            format!("complete -c whitewater -n \"__fish_whitewater_using_subcommand {command}\" -l bug ");
+        let bug = fish.split(&prefix).nth(1).expect("it has the option");
+        assert!(bug.lines().next().unwrap().contains("accepts-torn-record"), "{command} offers no bugs");
+    }
+    assert_eq!(whitewater(&["completions", "abacus"]).status.code(), Some(2));
+}
+
+#[test]
+fn set_flag_overrides_a_scenario_value() {
+    let folder = temp_dir_with("set", &[("calm.json", CALM_JSON)]);
+    let file = folder.join("calm.json");
+    let nodes = |extra: &[&str]| {
+        let output = whitewater(&[&["run", path_str(&file), "--format", "json"], extra].concat());
+        assert_eq!(output.status.code(), Some(0), "{extra:?}: {}", stderr(&output));
+        parse_json(&output.stdout)["scenarios"][0]["nodes"][0].clone()
+    };
+    assert_eq!(nodes(&[]), 3);
+    assert_eq!(nodes(&["--set", "nodes=5"]), 5);
+    assert_eq!(nodes(&["--set", "nodes=5", "--set", "run_for=2s", "--set", "nodes=7"]), 7);
+}
+
+#[test]
+fn printed_rerun_command_includes_the_set_overrides() {
+    let folder = temp_dir_with("set-replay", &[("calm.json", CALM_JSON)]);
+    let args = ["--set", "expect[0].leader_within=1ms", "--set", "nodes=5"];
+    let output = whitewater(&[&["run", path_str(&folder.join("calm.json"))], &args[..]].concat());
+    assert_eq!(output.status.code(), Some(3));
+    let text = stdout(&output);
+    let replay = text.lines().last().map(|_| text.lines().rev().nth(2).unwrap()).unwrap();
+    assert!(replay.contains("--set 'expect[0].leader_within=1ms' --set nodes=5 "), "{replay}");
+}
+
+#[test]
+fn invalid_set_argument_is_reported_with_its_column() {
+    let folder = temp_dir_with("set-wrong", &[("calm.json", CALM_JSON)]);
+    for (setting, location, expected) in [
+        ("nodes", "--set:1:6", "path=value"),
+        ("nodes=99", "--set:1:7", "expected 1 to 63"),
+        ("network.los=0.1", "--set:1:9", "did you mean `loss`?"),
+        ("network.loss=[", "--set:1:15", "EOF"),
+        ("chaos[4].every=1s", "--set:1:", "use index 0 to create it"),
+    ] {
+        let output = whitewater(&["run", path_str(&folder), "--set", setting]);
+        assert_eq!(output.status.code(), Some(2), "{setting}");
+        let errors = stderr(&output);
+        assert!(errors.contains(location) && errors.contains(expected), "{setting}:\n{errors}");
+    }
+    let two_errors = stderr(&whitewater(&["run", path_str(&folder), "--set", "a", "--set", "b"]));
+    assert_eq!(two_errors.matches("error: ").count(), 2, "{two_errors}");
+}
+
+#[test]
+fn ndjson_output_has_the_same_content_as_json() {
+    let folder = temp_dir_with("lines", &[("a.json", CALM_JSON), ("b.json", CALM_JSON)]);
+    let run = |format, threads| {
+        let output =
+            whitewater(&["run", path_str(&folder), "--seeds", "5", "--format", format, "-j", threads]);
+        assert_eq!(output.status.code(), Some(0));
+        stdout(&output)
+    };
+    let document = parse_json(run("json", "2").as_bytes());
+    let lines = parse_ndjson(&run("ndjson", "2"));
+    assert_eq!(lines.len(), 3);
+    assert!(lines.iter().all(|line| line["format"] == "whitewater/run" && line["version"] == 1));
+    for (line, scenario) in lines.iter().zip(document["scenarios"].as_array().unwrap()) {
+        let mut line = line.as_object().unwrap().clone();
+        assert_eq!(line.remove("line"), Some("scenario".into()));
+        ["format", "version"].iter().for_each(|tag| _ = line.remove(*tag));
+        assert_eq!(&Value::from(line), scenario);
+    }
+    let summary = &lines[2];
+    assert_eq!(summary["line"], "summary");
+    for field in ["summary", "total", "exit"] {
+        assert_eq!(summary[field], document[field], "{field}");
+    }
+    let without_env = |text: &str| text.split("\"env\"").next().map(str::to_owned);
+    assert_eq!(without_env(&run("ndjson", "1")), without_env(&run("ndjson", "3")));
+}
+
+#[test]
+fn scenario_reference_is_up_to_date_and_its_links_resolve() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/scenario-reference.md");
+    let markdown = stdout(&whitewater(&["schema", "--format", "markdown"]));
+    expect_file![file].assert_eq(&markdown);
+    let chapters: Vec<String> = markdown
+        .lines()
+        .filter_map(|line| line.strip_prefix("## "))
+        .map(|name| name.to_lowercase().replace(' ', "-"))
+        .collect();
+    let links: Vec<&str> =
+        markdown.split("](#").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0)).collect();
+    assert!(links.len() > 60, "{links:?}");
+    for link in links {
+        assert!(chapters.iter().any(|chapter| chapter == link), "there is no chapter {link}");
+    }
+    let schema = parse_json(&whitewater(&["schema"]).stdout);
+    for field in schema["properties"].as_object().unwrap().keys() {
+        assert!(markdown.contains(&format!("\n| `{field}`")), "{field} is missing");
+    }
+    for action in schema["$defs"]["Act"]["oneOf"].as_array().unwrap() {
+        let name = action["required"][0].as_str().or(action["const"].as_str()).unwrap();
+        assert!(
+            markdown.contains(&format!("| {{\"{name}\": "))
+                || markdown.contains(&format!("| `\"{name}\"` |"))
+        );
+    }
+}

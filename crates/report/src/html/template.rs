@@ -1,0 +1,49 @@
+//! Fills in the template of a page.
+//!
+//! Each placeholder is replaced once, from front to back. Inserted text is not searched for placeholders, so text from
+//! a run cannot insert anything else into the page.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use std::io::Write;
+
+/// Replaces each placeholder in the template by its text. The placeholders must be in the order of the template.
+///
+/// # Panics
+///
+/// Panics if a placeholder is missing from the template.
+pub(super) fn fill_template(template: &str, replacements: &[(&str, &str)]) -> String {
+    let mut page = String::with_capacity(
+        template.len() + replacements.iter().map(|(_, text)| text.len()).sum::<usize>(),
+    );
+    let mut rest = template;
+    for (placeholder, text) in replacements {
+        let (before, after) =
+            rest.split_once(placeholder).unwrap_or_else(|| panic!("the template has no {placeholder} here"));
+        page.push_str(before);
+        page.push_str(text);
+        rest = after;
+    }
+    page + rest
+}
+
+/// Compresses bytes with gzip and encodes them as base64.
+pub(super) fn gzip_base64(parts: &[&[u8]]) -> String {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+    for part in parts {
+        encoder.write_all(part).expect("a vector takes all that is written to it");
+    }
+    STANDARD.encode(encoder.finish().expect("a vector takes all that is written to it"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn placeholders_in_inserted_text_are_not_expanded() {
+        assert_eq!(fill_template("a @@X b @@Y c", &[("@@X", "@@Y"), ("@@Y", "2")]), "a @@Y b 2 c");
+    }
+}

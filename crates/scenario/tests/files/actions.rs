@@ -1,0 +1,229 @@
+//! Parsing of actions and their triggers.
+
+use whitewater_check::observe::{Kind, MessageName};
+use whitewater_scenario::plan::{
+    Action, AdminRequest, Direction, Endpoint, Interference, MessageFilter, MessageSelector, Nth, Plan,
+    ScriptedRequest, Straggle, Target, TrafficAction, Trigger,
+};
+use whitewater_scenario::scenario::Scenario;
+
+const MS: u64 = 1_000_000;
+
+fn scenario(fields: &str) -> Scenario {
+    let text =
+        format!("{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"run_for\": \"5s\", {fields}}}");
+    Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
+}
+
+fn plan(fields: &str) -> Plan {
+    scenario(fields).plan(1)
+}
+
+#[test]
+fn standing_flag_is_parsed_and_defaults_to_false() {
+    let plan = plan(
+        r#""nodes": 3, "timeline": [{"at": "1s", "do": {"crash": {"node": "n1"}}, "standing": true},
+            {"at": "2s", "do": "ring", "standing": false, "for": "1s"}, {"at": "3s", "do": "heal"}]"#,
+    );
+    let standing: Vec<bool> = plan.timeline.iter().map(|entry| entry.standing).collect();
+    assert_eq!(standing, [true, false, false]);
+}
+
+const MATCH_ALL: MessageFilter =
+    MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
+
+fn drop_action(kind: Kind) -> Action {
+    Action::Intercept(MessageFilter { kind: Some(kind), ..MATCH_ALL }, Interference::Drop)
+}
+
+#[test]
+fn actions_parse_in_timeline_and_chaos() {
+    let cases = [
+        (r#"{"crash": {"node": "leader"}}"#, Action::Crash(Target::Leader)),
+        (
+            r#"{"crash": {"node": "random", "after_effects": 3}}"#,
+            Action::CrashAfterEffects(Target::Random, 3),
+        ),
+        (r#"{"restart": {"node": "crashed"}}"#, Action::Restart(Target::Crashed)),
+        (r#"{"pause": {"node": "follower"}}"#, Action::Pause(Target::Follower)),
+        (r#"{"resume": {"node": "all"}}"#, Action::Resume(Target::All)),
+        (r#"{"isolate": {"node": "n3"}}"#, Action::Isolate(Target::Nodes(0b100), Direction::Both)),
+        (
+            r#"{"isolate": {"node": "candidate", "one_way": "in"}}"#,
+            Action::Isolate(Target::Candidate, Direction::In),
+        ),
+        (
+            r#"{"isolate": {"node": ["n1", "n3"], "one_way": "out"}}"#,
+            Action::Isolate(Target::Nodes(0b101), Direction::Out),
+        ),
+        (r#"{"partition": {"groups": [["n1", "n2"], ["n3"]]}}"#, Action::Partition(vec![0b011, 0b100])),
+        (r#"{"bridge": {"node": "minority"}}"#, Action::Bridge(Target::Minority)),
+        (r#"{"crash": {"node": "majority"}}"#, Action::Crash(Target::Majority)),
+        (r#""ring""#, Action::Ring),
+        (r#"{"clog": {"node": "leader"}}"#, Action::Clog(Target::Leader, Direction::Both)),
+        (r#"{"clog": {"node": "n1", "one_way": "in"}}"#, Action::Clog(Target::Nodes(0b001), Direction::In)),
+        (r#"{"swizzle": {"node": "all"}}"#, Action::Swizzle(Target::All)),
+        (r#"{"flap": {"node": "random", "every": "20ms"}}"#, Action::Flap(Target::Random, 20 * MS)),
+        (r#""heal""#, Action::Heal),
+        (r#"{"stall_disk": {"node": "leader"}}"#, Action::StallDisk(Target::Leader)),
+        (r#"{"fail_disk": {"node": "minority"}}"#, Action::FailDisk(Target::Minority)),
+        (r#"{"fill_disk": {"node": "n3"}}"#, Action::FillDisk(Target::Nodes(0b100))),
+        (r#"{"damage": {"node": "crashed"}}"#, Action::Damage(Target::Crashed)),
+        (r#"{"wipe": {"node": "follower"}}"#, Action::Wipe(Target::Follower)),
+        (r#"{"jump": {"node": "leader", "by": "60m"}}"#, Action::Jump(Target::Leader, 3_600_000 * MS)),
+        (r#"{"drift": {"node": "leader", "rate": 0.5}}"#, Action::Drift(Target::Leader, 500_000)),
+        (r#"{"drift": {"node": "n2", "rate": 10}}"#, Action::Drift(Target::Nodes(0b010), 10_000_000)),
+        (r#"{"timeout": {"node": ["n1", "n2"]}}"#, Action::Timeout(Target::Nodes(0b011))),
+        (r#"{"drop": {}}"#, Action::Intercept(MATCH_ALL, Interference::Drop)),
+        (
+            r#"{"hold": {"kind": "append_entries", "from": "n1", "to": ["n2", "n3"], "term": 4, "nth": 2}}"#,
+            Action::Intercept(
+                MessageFilter {
+                    kind: Some(Kind::AppendEntries),
+                    from: 0b001,
+                    to: 0b110,
+                    term: Some(4),
+                    nth: Some(2),
+                },
+                Interference::Hold,
+            ),
+        ),
+        (r#"{"drop": {"kind": "append_entries_reply"}}"#, drop_action(Kind::AppendEntriesReply)),
+        (r#"{"drop": {"kind": "request_vote"}}"#, drop_action(Kind::RequestVote)),
+        (r#"{"drop": {"kind": "PreVote"}}"#, drop_action(Kind::Named(MessageName::new("PreVote").unwrap()))),
+        (r#"{"drop": {"kind": "request_vote_reply"}}"#, drop_action(Kind::RequestVoteReply)),
+        (r#""release""#, Action::Release),
+        (r#"{"request": {"node": "leader"}}"#, Action::Request(Target::Leader, 1)),
+        (r#"{"request": {"node": "n2", "count": 20}}"#, Action::Request(Target::Nodes(0b010), 20)),
+        (r#"{"snapshot": {"node": "n2"}}"#, Action::Administer(Target::Nodes(0b010), AdminRequest::Snapshot)),
+        (r#"{"transfer": {}}"#, Action::Administer(Target::Leader, AdminRequest::Transfer(Target::Follower))),
+        (
+            r#"{"transfer": {"node": "n3", "to": ["n1", "n2"]}}"#,
+            Action::Administer(Target::Nodes(0b100), AdminRequest::Transfer(Target::Nodes(0b011))),
+        ),
+    ];
+    assert_actions_parse(&cases);
+}
+
+#[test]
+fn message_filters_accept_roles_and_from_nth() {
+    let mut from_leader = MessageSelector::default();
+    (from_leader.kind, from_leader.from, from_leader.nth) =
+        (Some(Kind::AppendEntries), Target::Leader, Nth::Only(2));
+    let mut from_fifth = MessageSelector::default();
+    (from_fifth.to, from_fifth.nth) = (Target::Nodes(0b010), Nth::From(5));
+    assert_actions_parse(&[
+        (
+            r#"{"drop": {"kind": "append_entries", "from": "leader", "nth": 2}}"#,
+            Action::Traffic(TrafficAction::Intercept(from_leader, Interference::Drop)),
+        ),
+        (
+            r#"{"delay": {"to": "n2", "from_nth": 5, "takes": "1ms"}}"#,
+            Action::Traffic(TrafficAction::Intercept(from_fifth, Interference::Delay(MS))),
+        ),
+        (r#"{"hold": {"from": "all"}}"#, Action::Intercept(MATCH_ALL, Interference::Hold)),
+        (r#"{"partition": {"groups": "halves"}}"#, Action::Traffic(TrafficAction::Halve)),
+        (
+            r#"{"deliver": {"kind": "append_entries", "from": "leader", "nth": 2}}"#,
+            Action::Traffic(TrafficAction::Deliver(from_leader)),
+        ),
+        (r#"{"deliver": {}}"#, Action::Traffic(TrafficAction::Deliver(MessageSelector::default()))),
+        (r#"{"deliver_copy": {}}"#, Action::Traffic(TrafficAction::DeliverCopy(MessageSelector::default()))),
+        (r#"{"heartbeat": {"node": "leader"}}"#, Action::Traffic(TrafficAction::Heartbeat(Target::Leader))),
+    ]);
+}
+
+/// The actions that a fully scripted, deterministic scenario needs.
+#[test]
+fn delay_duplicate_and_scripted_requests_parse() {
+    assert_actions_parse(&[
+        (
+            r#"{"delay": {"kind": "request_vote", "from": "n2", "takes": "30ms"}}"#,
+            Action::Intercept(
+                MessageFilter { kind: Some(Kind::RequestVote), from: 0b010, ..MATCH_ALL },
+                Interference::Delay(30 * MS),
+            ),
+        ),
+        (
+            r#"{"duplicate": {"nth": 3, "takes": "0s"}}"#,
+            Action::Intercept(MessageFilter { nth: Some(3), ..MATCH_ALL }, Interference::Duplicate(0)),
+        ),
+        (
+            r#"{"request": {"node": "n1", "client": 7, "what": {"compare_and_set": 2}}}"#,
+            Action::Ask(Target::Nodes(0b001), 7, ScriptedRequest::CompareAndSet(2)),
+        ),
+        (
+            r#"{"request": {"node": "all", "client": 1, "what": "again"}}"#,
+            Action::Ask(Target::All, 1, ScriptedRequest::Again),
+        ),
+    ]);
+}
+
+fn assert_actions_parse(cases: &[(&str, Action)]) {
+    for (text, expected) in cases {
+        let duration_field =
+            if matches!(expected, Action::Swizzle(_) | Action::Flap(..)) { r#", "for": "1s""# } else { "" };
+        let header = format!(r#""nodes": 3, "beyond_raft": {}"#, matches!(expected, Action::Wipe(_)));
+        let plan = plan(&format!(r#"{header}, "timeline": [{{"at": "1s", "do": {text}{duration_field}}}]"#));
+        assert_eq!(plan.timeline[0].act, *expected, "{text}");
+        let chaos =
+            format!(r#"{header}, "chaos": [{{"every": "1s", "pick": [{{"do": {text}{duration_field}}}]}}]"#);
+        assert_eq!(scenario(&chaos).plan(1).chaos[0].pick[0].act, *expected, "{text}");
+    }
+}
+
+#[test]
+fn timeline_entries_parse_time_and_predicate_triggers() {
+    let plan = plan(
+        r#""nodes": 3, "timeline": [
+            {"at": "1s", "do": "ring", "for": "2s"},
+            {"when": "count(leaders)>1", "do": "heal"},
+            {"when": "leader elected", "after": "5ms", "do": "heal"},
+            {"when": "term > 2", "waits": false, "after": "5ms", "do": "heal"},
+            {"when": "term > 2", "waits": true, "do": "heal"}]"#,
+    );
+    let describe_trigger = |index: usize| match &plan.timeline[index].due {
+        Trigger::At(time) => format!("at {time}"),
+        Trigger::When(predicate, delay) => format!("when {predicate} after {delay}"),
+        Trigger::Whenever(predicate, delay) => format!("whenever {predicate} after {delay}"),
+    };
+    assert_eq!(describe_trigger(0), "at 1000000000");
+    assert_eq!(describe_trigger(1), "when count(leaders) > 1 after 0");
+    assert_eq!(describe_trigger(2), "when leader elected after 5000000");
+    assert_eq!(describe_trigger(3), "whenever term > 2 after 5000000");
+    assert_eq!(describe_trigger(4), "when term > 2 after 0");
+    assert_eq!((plan.timeline[0].lasts, plan.timeline[1].lasts), (Some(2_000 * MS), None));
+}
+
+#[test]
+fn entry_with_only_a_note_becomes_a_no_op() {
+    let plan = plan(
+        r#""nodes": 3, "timeline": [
+            {"at": "1s", "do": {"drop": {"nth": 1}}, "for": "2s", "note": "The first message is lost."},
+            {"when": "leader elected", "note": "Somebody leads."}, {"at": "3s", "do": "heal"}]"#,
+    );
+    let notes: Vec<Option<&str>> = plan.timeline.iter().map(|entry| entry.note.as_deref()).collect();
+    assert_eq!(notes, [Some("The first message is lost."), Some("Somebody leads."), None]);
+    assert_eq!((&plan.timeline[1].act, plan.timeline[0].lasts), (&Action::Nothing, Some(2_000 * MS)));
+}
+
+#[test]
+fn straggle_cut_quorum_and_quiet_round_trip() {
+    let mut straggle = Straggle::default();
+    (straggle.kind, straggle.to) = (Some(Kind::Other), Target::Leader);
+    (straggle.takes, straggle.isolate) = (Some(9 * MS), Some(Endpoint::Receiver));
+    for (text, traffic) in [
+        (r#"{"straggle": {}}"#, TrafficAction::Straggle(Straggle::default())),
+        (
+            r#"{"straggle": {"kind": "other", "to": "leader", "takes": "9ms", "isolate": "receiver"}}"#,
+            TrafficAction::Straggle(straggle),
+        ),
+        (r#"{"cut_quorum": {"node": "leader"}}"#, TrafficAction::CutQuorum(Target::Leader)),
+        (r#""quiet""#, TrafficAction::Quiet),
+    ] {
+        let plan = plan(&format!(r#""nodes": 3, "timeline": [{{"at": "1s", "do": {text}, "for": "1s"}}]"#));
+        assert_eq!(plan.timeline[0].act, Action::Traffic(traffic));
+        let serialized = Scenario::format_plan(&plan, None, "b");
+        assert_eq!(Scenario::parse("a.json", &serialized).unwrap().plan(1).timeline, plan.timeline);
+    }
+}
