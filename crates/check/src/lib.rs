@@ -15,7 +15,7 @@
 //!
 //! # Properties
 //!
-//! [`property::Property`] lists the properties; the manual describes them in `docs/properties.md`. Each
+//! [`property::Property`] lists the properties; the manual describes them in `docs/reference/properties.md`. Each
 //! checker is a file in `checkers/`, whose header says what it remembers and why that is enough. The audit is
 //! in `checks/audit.rs`. The simulator itself detects `progress`, `panicked` and `steps_down_in_time`.
 //!

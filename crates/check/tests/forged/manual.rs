@@ -4,7 +4,7 @@ use whitewater_check::markers::Marker;
 use whitewater_check::property::{Class, Property};
 
 fn assert_listed(heading: &str, row: &str) {
-    let page = include_str!("../../../whitewater/docs/properties.md");
+    let page = include_str!("../../../whitewater/docs/reference/properties.md");
     let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap_or_default();
     assert!(section.lines().any(|line| line == row), "properties.md, `{heading}`, lacks:\n{row}");
 }

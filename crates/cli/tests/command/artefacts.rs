@@ -14,7 +14,7 @@ use whitewater_sim::run::Settings;
 
 /// The identifiers that appear between backticks in a page of the manual.
 fn documented_names(page: &str) -> BTreeSet<String> {
-    let path = format!("{}/../whitewater/docs/{page}", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("{}/../whitewater/docs/reference/{page}", env!("CARGO_MANIFEST_DIR"));
     let text = fs::read_to_string(path).expect("it is part of the repository");
     let text = text.replace("```", "");
     let quoted = text.split('`').skip(1).step_by(2);
@@ -118,17 +118,17 @@ fn every_json_output_field_is_documented() {
         assert!(names.contains(required), "no sample has `{required}`");
     }
     let missing: Vec<&String> = names.difference(&documented).collect();
-    assert!(missing.is_empty(), "docs/formats.md does not describe {missing:?}");
+    assert!(missing.is_empty(), "docs/reference/formats.md does not describe {missing:?}");
 }
 
 #[test]
 fn every_marker_fault_family_and_measure_is_documented() {
     let markers = documented_names("properties.md");
     for marker in Marker::ALL.map(Marker::name) {
-        assert!(markers.contains(marker), "docs/properties.md does not describe {marker}");
+        assert!(markers.contains(marker), "docs/reference/properties.md does not describe {marker}");
     }
     let documented = documented_names("formats.md");
     let names = Family::ALL.into_iter().map(Family::name).chain(Measure::ALL.map(Measure::name));
     let missing: Vec<&str> = names.filter(|name| !documented.contains(*name)).collect();
-    assert!(missing.is_empty(), "docs/formats.md does not describe {missing:?}");
+    assert!(missing.is_empty(), "docs/reference/formats.md does not describe {missing:?}");
 }

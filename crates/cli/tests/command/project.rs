@@ -329,8 +329,11 @@ fn a_skeleton_extends_an_existing_gitignore() {
 
 #[test]
 fn the_examples_in_the_manual_are_valid() {
-    let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/project-file.md"))
-        .unwrap();
+    let page = fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../whitewater/docs/reference/project-file.md"
+    ))
+    .unwrap();
     for block in page.split("```toml\n").skip(1) {
         let folder = project("manual", block.split_once("```").unwrap().0);
         assert_has(&run(&folder, "list scenarios scenarios", 0), &["Using whitewater.toml"]);

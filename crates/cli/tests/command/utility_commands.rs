@@ -260,7 +260,7 @@ fn ndjson_output_has_the_same_content_as_json() {
 
 #[test]
 fn scenario_reference_is_up_to_date_and_its_links_resolve() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/scenario-reference.md");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/reference/scenario-reference.md");
     let markdown = stdout(&whitewater(&["schema", "--format", "markdown"]));
     expect_file![file].assert_eq(&markdown);
     let chapters: Vec<String> = markdown

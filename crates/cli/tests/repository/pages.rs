@@ -107,7 +107,7 @@ fn protocol_page_is_up_to_date() {
 
 #[test]
 fn the_source_paths_in_the_architecture_page_exist() {
-    let text = read_page(&format!("{MANUAL_DIR}/architecture.md"));
+    let text = read_page(&format!("{MANUAL_DIR}/reference/architecture.md"));
     let crates = Path::new(ROOT).join("crates");
     let in_a_crate = |code: &&str| {
         code.split_once('/').is_some_and(|(name, _)| crates.join(name).join("Cargo.toml").is_file())

@@ -325,7 +325,7 @@ mod tests {
 
     #[test]
     fn formats_doc_covers_every_event_field_and_value() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/formats.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/reference/formats.md");
         let reference = std::fs::read_to_string(path).unwrap();
         let mut words = BTreeSet::new();
         for record in records_of_every_kind() {
@@ -340,6 +340,6 @@ mod tests {
         }
         assert!(words.len() > 100 && !words.contains("unknown"), "{words:?}");
         words.retain(|word| !reference.contains(&format!("`{word}`")));
-        assert!(words.is_empty(), "docs/formats.md does not describe {words:?}");
+        assert!(words.is_empty(), "docs/reference/formats.md does not describe {words:?}");
     }
 }

@@ -169,7 +169,7 @@ fn an_unsafe_combination_of_variants_fails() {
 
 #[test]
 fn manual_lists_every_variant() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/variations.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/reference/variations.md");
     let manual = std::fs::read_to_string(path).expect("the page exists");
     for variant in ALL {
         assert!(manual.contains(&format!("`{variant:?}`")), "{variant:?}");
