@@ -3,6 +3,7 @@
 use crate::campaign::Throughput;
 use crate::detection::DetectionCosts;
 use crate::table::{Table, format_number};
+use whitewater_systems::bugs::BUGS;
 
 /// Eight hours, in seconds.
 const NIGHT_SECONDS: f64 = 8.0 * 3600.0;
@@ -15,11 +16,13 @@ pub(crate) fn summary(throughput: &Throughput, detection_costs: &DetectionCosts)
     let costs = detection_costs.costs();
     let (_, median) = costs[costs.len() / 2];
     let (slowest, max) = costs[costs.len() - 1];
+    let missed = BUGS.len() - costs.len();
     let seeds = throughput.two_threads * NIGHT_SECONDS;
     format!(
         "- `campaign/default` runs **{} seeds per second** on 1 thread and {} on 2 threads.\n\
          - It finds a planted bug in a median of **{} ms of CPU time**, over a [subset of {} \
-         bugs](#time-to-find-a-planted-bug). The slowest of them, `{slowest}`, takes {} s.\n\
+         bugs](#time-to-find-a-planted-bug). The median leaves out the {missed} bugs that were not found \
+         in time. The slowest bug found, `{slowest}`, takes {} s.\n\
          - Eight hours on 2 threads cover **{} seeds**, enough for a 95% chance of finding a failure that \
          occurs once in {} seeds.\n",
         format_number(throughput.one_thread),
