@@ -1,4 +1,6 @@
 #![doc = include_str!("../docs/testing-your-raft.md")]
+#![doc = ""]
+#![doc = include_str!("../docs/reference/adapters.md")]
 
 #[cfg(feature = "command")]
 mod compat;
