@@ -122,9 +122,9 @@ fn kill_under_load(storage: &'static str, kills: u32) -> (usize, Option<i32>) {
                 cluster.restart_all();
             } else {
                 // The node stays down for a while, so that it must catch up.
-                cluster.kill(admin.next);
+                cluster.kill(admin.next_node);
                 await_writes();
-                cluster.restart(admin.next);
+                cluster.restart(admin.next_node);
             }
         }
         await_writes();

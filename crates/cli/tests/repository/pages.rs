@@ -2,6 +2,7 @@
 
 mod links;
 mod samples;
+mod structure;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -80,13 +81,6 @@ fn readme_demo_is_unabridged_and_fits_80x24() {
     let demo = code_blocks(&text, "console").into_iter().find(|block| block.contains("--bug")).unwrap();
     assert!((2..=24).contains(&demo.lines().count()), "{demo}");
     assert!(demo.lines().all(|line| line.chars().count() <= 80 && line.trim() != "..."), "{demo}");
-}
-
-#[test]
-fn the_readme_links_to_every_page_of_the_manual() {
-    let text = read_page("README.md");
-    let missing: Vec<String> = manual_pages().filter(|name| !text.contains(&format!("]({name})"))).collect();
-    assert!(missing.is_empty(), "README.md does not link to {missing:?}");
 }
 
 #[test]

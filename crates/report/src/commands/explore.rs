@@ -341,7 +341,7 @@ impl<'a> FullReport<'a> {
     /// The result as one JSON document, with the exit code of the command.
     #[must_use]
     pub fn document(&self, exit: u8) -> String {
-        document(&TaggedDocument { format: FORMAT, version: VERSION, rest: self.to_json(exit) })
+        document(&TaggedDocument { format: FORMAT, version: VERSION, rest: self.json_document(exit) })
     }
 
     /// The result as one line of JSON.
@@ -351,11 +351,11 @@ impl<'a> FullReport<'a> {
             format: FORMAT,
             version: VERSION,
             line: "explored",
-            rest: self.to_json(exit),
+            rest: self.json_document(exit),
         })
     }
 
-    fn to_json(&self, exit: u8) -> ExplorationJson {
+    fn json_document(&self, exit: u8) -> ExplorationJson {
         let Report { plan, bounds, explored, env, .. } = self.report;
         let Bounds { timeouts, heartbeats, requests, crashes, copies } = bounds;
         let outcome = match explored.end {

@@ -112,14 +112,14 @@ impl ReplayReport<'_> {
     /// The comparison as one JSON document, with the exit code of the command.
     #[must_use]
     pub fn document(&self, summary: &Summary, trace_mode: TraceMode, exit: u8) -> String {
-        let rest = self.to_json(summary, trace_mode, exit);
+        let rest = self.json_document(summary, trace_mode, exit);
         document(&TaggedDocument { format: FORMAT, version: VERSION, rest })
     }
 
     /// The comparison as one line of JSON.
     #[must_use]
     pub fn line(&self, summary: &Summary, trace_mode: TraceMode, exit: u8) -> String {
-        let rest = self.to_json(summary, trace_mode, exit);
+        let rest = self.json_document(summary, trace_mode, exit);
         json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "replay", rest })
     }
 
@@ -179,7 +179,7 @@ impl ReplayReport<'_> {
         indexes.map(|index| line_at(records, index, &timeline)).collect()
     }
 
-    fn to_json(&self, summary: &Summary, trace_mode: TraceMode, exit: u8) -> ReplayJson {
+    fn json_document(&self, summary: &Summary, trace_mode: TraceMode, exit: u8) -> ReplayJson {
         let (recorded, verdict, replayed) = (self.found, &self.replay.verdict, self.comparable_violation());
         let divergence = |divergence| match divergence {
             Divergence::Among { first, last } => DivergenceJson {

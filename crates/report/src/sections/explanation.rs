@@ -83,16 +83,21 @@ impl ExplainedRun<'_> {
     /// The explanation as one JSON document, with the exit code of the command.
     #[must_use]
     pub fn document(&self, exit: u8) -> String {
-        document(&TaggedDocument { format: FORMAT, version: VERSION, rest: self.to_json(exit) })
+        document(&TaggedDocument { format: FORMAT, version: VERSION, rest: self.json_document(exit) })
     }
 
     /// The explanation as one line of JSON.
     #[must_use]
     pub fn line(&self, exit: u8) -> String {
-        json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "why", rest: self.to_json(exit) })
+        json_line(&TaggedLine {
+            format: FORMAT,
+            version: VERSION,
+            line: "why",
+            rest: self.json_document(exit),
+        })
     }
 
-    fn to_json(&self, exit: u8) -> WhyJson {
+    fn json_document(&self, exit: u8) -> WhyJson {
         let violation = violation_to_explain(self.verdict);
         let facts =
             violation.into_iter().flat_map(|violation| violation.facts.iter().map(|fact| fact.text.clone()));

@@ -18,7 +18,7 @@ fn prose_lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The targets of inline links, images and link definitions.
-fn links(text: &str) -> Vec<String> {
+pub(super) fn links(text: &str) -> Vec<String> {
     let text = prose_lines(text).collect::<Vec<_>>().join("\n");
     let text: String = text.split('`').step_by(2).collect();
     let inline = text.split("](").skip(1).filter_map(|rest| rest.split([')', ' ']).next());

@@ -15,6 +15,7 @@ mod message;
 mod server;
 
 use std::process::ExitCode;
+use whitewater::SystemEntry;
 use whitewater::prelude::*;
 
 const CANONICAL: SystemEntry = SystemEntry {

@@ -101,16 +101,21 @@ impl Report<'_> {
             #[serde(flatten)]
             rest: ResultJson<'a>,
         }
-        document(&VersionedJson { format: FORMAT, version: VERSION, rest: self.to_json(exit) })
+        document(&VersionedJson { format: FORMAT, version: VERSION, rest: self.json_document(exit) })
     }
 
     /// Formats the result as one line of JSON.
     #[must_use]
     pub fn line(&self, exit: u8) -> String {
-        json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "judge", rest: self.to_json(exit) })
+        json_line(&TaggedLine {
+            format: FORMAT,
+            version: VERSION,
+            line: "judge",
+            rest: self.json_document(exit),
+        })
     }
 
-    fn to_json(&self, exit: u8) -> ResultJson<'_> {
+    fn json_document(&self, exit: u8) -> ResultJson<'_> {
         let (result, undecided) = match self.judged {
             CheckResult::Held if self.history.is_empty() => ("empty", &[][..]),
             CheckResult::Held => ("held", &[][..]),
