@@ -1,11 +1,17 @@
 //! The encodings inside frozen types are known only to the code that decodes them.
 
-use crate::ROOT;
-use std::fs;
-use std::path::Path;
+use crate::sources::{matching_lines, rust_files};
 
 /// The code that reveals how a plan stores annotations and ordered links.
-const PLAN_ENCODINGS: [&str; 4] = [".bare()", "::bare", "Order::Annotated", "RULED_OUT"];
+const PLAN_ENCODINGS: [&str; 7] = [
+    ".bare()",
+    "::bare",
+    ".unannotated()",
+    "::unannotated",
+    "Order::Annotated",
+    "AdminRequest::Annotated",
+    "RULED_OUT",
+];
 
 /// The module that reads and writes the keys of expectations.
 const KEY_DECODER: &str = "sim/src/verdict/kind.rs";
@@ -42,32 +48,6 @@ const SEARCHES: [&str; 8] = [
     "contains_key",
     "get",
 ];
-
-/// Every Rust file but this one, with its path below `crates`.
-fn rust_files() -> Vec<(String, String)> {
-    let root = Path::new(ROOT).join("crates");
-    let (mut folders, mut files) = (vec![root.clone()], Vec::new());
-    while let Some(folder) = folders.pop() {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-            if path.is_dir() && !path.ends_with("target") {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") && !path.ends_with(file!())
-            {
-                let name = path.strip_prefix(&root).unwrap().to_str().unwrap().replace('\\', "/");
-                files.push((name, fs::read_to_string(&path).unwrap()));
-            }
-        }
-    }
-    assert!(files.len() > 300, "only {} files were read", files.len());
-    files.sort();
-    files
-}
-
-/// The lines that match, each with its file and line number.
-fn matching_lines(path: &str, text: &str, is_match: impl Fn(&str) -> bool) -> Vec<String> {
-    let lines = (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| is_match(line));
-    lines.map(|(number, line)| format!("{path}:{number}: {line}")).collect()
-}
 
 /// The name of the constant, if this line defines one that holds a public key.
 fn key_constant(line: &str) -> Option<&str> {
@@ -131,7 +111,7 @@ fn comparisons_with_a_key_are_recognised() {
         (r#"key.starts_with("leader within ")"#, true),
         (r#"what == "probe omitted""#, true),
         ("pub use crate::verdict::SETTLES;", false),
-        ("record.what == What::Crashed", false),
+        ("record.what == RecordKind::Crashed", false),
         (r#"format!("expected {}", one.what)"#, false),
     ] {
         assert_eq!(interprets_key(line, &["SETTLES"]), interprets, "{line}");

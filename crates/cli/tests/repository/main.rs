@@ -6,7 +6,9 @@
 mod ci_steps;
 mod encodings;
 mod imports;
+mod names;
 mod pages;
+mod sources;
 mod workflows;
 
 /// The root of the repository.
