@@ -4,7 +4,7 @@
 //! | module | job |
 //! |---|---|
 //! | `jobs` | what to run: a [`batch`] of [`seeds`], and its [`shard`] |
-//! | `runner` | running on many threads: [`mod@run`], [`fuzz`], their [`summary`], and [`mod@assert`] for tests |
+//! | `runner` | running on many threads: [`mod@run`], [`fuzz`], their [`summary`], and [`test_api`] for tests |
 //! | `failures` | a [`group`] of failures, its [`capsule`] and its [`replay`] |
 //! | [`mod@shrink`] | shrinking a failing run |
 //! | [`mod@why`], `causes` | explaining a violation |

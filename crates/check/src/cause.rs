@@ -58,11 +58,12 @@ impl fmt::Display for Cause {
     }
 }
 
-/// Strips a word's directory and replaces each number with `#`. `NotLinearizable` for a traceback's underline.
+/// Strips a word's directory and replaces each number with `#`. `None` for a traceback's underline.
 fn normalize_word(word: &str) -> Option<String> {
     let (mut normalized, mut in_number) = (String::new(), false);
     for c in word.rsplit(['/', '\\']).next()?.chars().filter(|c| !matches!(c, '"' | '^' | '~')) {
         let was_in_number = in_number;
+        // Hex digits and `x` continue a number, so that an address such as 0x1b becomes one `#`.
         in_number = c.is_ascii_digit() || in_number && (c.is_ascii_hexdigit() || c == 'x');
         match (in_number, was_in_number) {
             (true, true) => {}

@@ -37,6 +37,7 @@ impl Coverage {
     #[inline]
     pub(crate) fn on_send_entries(&mut self, info: &MessageInfo, last_index: Index) {
         let end = info.prev_log_index.saturating_add(u64::from(info.entries));
+        // The message ends before the log does, so the follower needs more than one batch.
         if info.entries > 0 && end < last_index {
             self.markers.add(Marker::FollowerBehind);
         }
@@ -70,6 +71,7 @@ impl Coverage {
             }
             *election = Election { term, candidates: 0, won: false };
         }
+        // A request for an older term is not part of the tracked election.
         if term == election.term {
             election.candidates |= candidate.bit();
         }
@@ -78,6 +80,7 @@ impl Coverage {
     /// A message arrives at a node that is in `term`.
     #[inline]
     pub(crate) fn on_receive(&mut self, info: &MessageInfo, term: Term) {
+        // Term 0 means that the message carries no term.
         if info.term > 0 && info.term < term {
             self.markers.add(Marker::StaleTerm);
         }
@@ -99,6 +102,7 @@ impl Coverage {
         if let Some(Commit { index, status: CommitStatus::New(entries), .. }) = step.commit {
             self.markers.add_many(Marker::Commits, entries);
             let (first, last) = (replica.term(index - entries + 1), replica.term(index));
+            // The newly committed range starts in an earlier term and ends in the leader's own (§5.4.2).
             if step.is_leader() && first.is_some() && first < last && last == Some(step.after.term) {
                 self.markers.add(Marker::IndirectCommit);
             }

@@ -159,6 +159,7 @@ fn property_named(name: &str) -> Result<Property, InvalidExemption> {
 
 fn checked_reason(reason: &str, source: Source) -> Result<String, InvalidExemption> {
     let reason = crate::cause::one_line(reason);
+    // The project file applies to every run, so its entries must be justified.
     if reason.is_empty() && source == Source::Project {
         return Err(InvalidExemption::new("reason", "the reason is empty; say why this is acceptable"));
     }
@@ -208,6 +209,7 @@ impl Exemptions {
         known_failures: impl IntoIterator<Item = KnownFailure>,
     ) -> Self {
         let (mut waivers, mut known_failures) = (Vec::from_iter(waivers), Vec::from_iter(known_failures));
+        // Sorting puts duplicates next to each other, ordered by source, so that the first one is kept.
         waivers.sort();
         waivers.dedup_by_key(|waiver| waiver.property);
         known_failures.sort();

@@ -23,9 +23,9 @@ pub struct OperationRecord {
     pub invoked_order: u64,
     /// The highest completed index when the request was sent. The operation must take effect after this entry.
     pub bound: Index,
-    /// Where the operation took effect; `NotLinearizable` until a node applies it.
+    /// Where the operation took effect; `None` until a node applies it.
     pub effect: Option<Effect>,
-    /// The first response that the client received; `NotLinearizable` if it never received one.
+    /// The first response that the client received; `None` if it never received one.
     pub answer: Option<Response>,
 }
 
@@ -55,7 +55,7 @@ pub struct Response {
 
 impl OperationRecord {
     /// The index at which the operation completed: the index whose state was read, or that of the applied
-    /// entry. `NotLinearizable` if the operation has no response or was never applied.
+    /// entry. `None` if the operation has no response or was never applied.
     #[must_use]
     pub fn completed_index(&self) -> Option<Index> {
         let applied_index = self.effect.map(|effect| effect.index);
@@ -68,7 +68,8 @@ impl OperationRecord {
 pub struct History {
     /// The requested operations, in invocation order.
     invocations: Vec<Invocation>,
-    /// The effect and response of each operation. Stored separately, because state machines read only `asked`.
+    /// The effect and response of each operation. Kept apart from `invocations`, which is all that state
+    /// machines read.
     lifecycles: Vec<Lifecycle>,
     /// The position of each operation, by session and then by serial number from 1.
     positions: Vec<Vec<u32>>,
@@ -114,7 +115,7 @@ impl History {
             .map(|(lifecycle, invocation)| lifecycle.to_record(*invocation))
     }
 
-    /// The record of a command's operation; `NotLinearizable` if no client sent it.
+    /// The record of a command's operation; `None` if no client sent it.
     #[must_use]
     #[inline]
     pub fn get(&self, command: Command) -> Option<OperationRecord> {
@@ -122,7 +123,7 @@ impl History {
         Some(self.lifecycles[position].to_record(self.invocations[position]))
     }
 
-    /// The operation of a command; `NotLinearizable` if no client sent it.
+    /// The operation of a command; `None` if no client sent it.
     #[inline]
     pub(crate) fn operation(&self, command: Command) -> Option<Operation> {
         Some(self.invocations[self.position(command)?].operation)
@@ -190,6 +191,7 @@ impl History {
             return ResponseKind::Duplicate;
         }
         self.event_count += 1;
+        // Only a read can bypass the log, so ignore a read index on any other operation.
         let read_at = read_at.filter(|_| invocation.operation.is_read());
         lifecycle.answer = Some(Response { at, order: self.event_count, result, read_at });
         ResponseKind::First(lifecycle.to_record(invocation))

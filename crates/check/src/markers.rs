@@ -144,7 +144,7 @@ impl Marker {
         }
     }
 
-    /// The marker with this name; `NotLinearizable` if there is none.
+    /// The marker with this name; `None` if there is none.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|marker| marker.name() == name)

@@ -59,10 +59,11 @@ impl MessageName {
             && !Self::STANDARD_NAMES.contains(&text)
     }
 
-    /// Interns a name. `NotLinearizable` if the text is not a valid name, or if the process's table of names is full.
+    /// Interns a name. `None` if the text is not a valid name, or if the process's table of names is full.
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
         let matches_text = |number: &&Number| {
+            // Slots fill in order, so the first empty one means that the name is new, and it is claimed.
             let (name, _) = NAMES[**number as usize].get_or_init(|| {
                 let name: &str = text.to_owned().leak();
                 (name, standard_name(name).unwrap_or(name))

@@ -34,7 +34,7 @@ pub struct Observation {
     pub last_applied: Index,
     /// The index of its last log entry, durable or not.
     pub last_index: Index,
-    /// The lowest log index that changed since the last call of [`Observe::seen`], or `NotLinearizable` if the log is
+    /// The lowest log index that changed since the last call of [`Observe::seen`], or `None` if the log is
     /// unchanged. The first observation after a start is relative to the durable log.
     ///
     /// A truncation changes the first removed index. Compaction is not a change; after installing a snapshot,
@@ -90,7 +90,7 @@ pub trait Observe {
         (0, 0)
     }
 
-    /// The term of the entry at `index`, or `NotLinearizable` if `index` precedes that of [`Observe::snapshot`].
+    /// The term of the entry at `index`, or `None` if `index` precedes that of [`Observe::snapshot`].
     fn term(&self, index: Index) -> Option<Term> {
         let (snapshot_index, term) = self.snapshot();
         match index.cmp(&snapshot_index) {
@@ -103,14 +103,14 @@ pub trait Observe {
     /// Resets change tracking: the next `changed_from` is relative to the current log.
     fn seen(&mut self);
 
-    /// The leader's replication state for `peer`. `NotLinearizable` if the node is not leader or does not expose it.
+    /// The leader's replication state for `peer`. `None` if the node is not leader or does not expose it.
     fn progress(&self, peer: NodeId) -> Option<Progress> {
         let _ = peer;
         None
     }
 
     /// The CheckQuorum limit: the longest time this node stays leader without hearing from a quorum, in
-    /// nanoseconds of its own clock. Read at startup and when it becomes leader. `NotLinearizable` without CheckQuorum.
+    /// nanoseconds of its own clock. Read at startup and when it becomes leader. `None` without CheckQuorum.
     fn leads_unheard(&self) -> Option<Nanos> {
         None
     }
@@ -123,7 +123,7 @@ pub trait Observe {
         false
     }
 
-    /// The node's current configuration (§6), or `NotLinearizable` if the system does not support membership changes. A
+    /// The node's current configuration (§6), or `None` if the system does not support membership changes. A
     /// node that has no configuration yet returns an empty one.
     fn membership(&self) -> Option<Membership> {
         None

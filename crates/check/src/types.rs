@@ -83,7 +83,7 @@ impl Command {
         self.0.get()
     }
 
-    /// Decodes [`Command::word`]; `NotLinearizable` if the value is not a valid command.
+    /// Decodes [`Command::word`]; `None` if the value is not a valid command.
     #[must_use]
     pub fn from_word(word: u64) -> Option<Self> {
         let command = Self(NonZeroU64::new(word)?);
@@ -96,7 +96,7 @@ impl Command {
 pub struct Entry {
     /// The term in which a leader created it.
     pub term: Term,
-    /// The client's command, or a configuration encoded by `Membership::to_command`. `NotLinearizable` for other
+    /// The client's command, or a configuration encoded by `Membership::to_command`. `None` for other
     /// internal entries, such as a no-op.
     pub command: Option<Command>,
 }

@@ -60,6 +60,8 @@ impl SnapshotTransfers {
     /// the transfer in progress, even if it has a newer snapshot.
     pub(crate) fn snapshot_for(&self, to: NodeId, match_index: Index, latest: Snapshot) -> PartialSnapshot {
         let is_resumable = |SnapshotReceiver { node, partial, heartbeats_left, .. }: &&SnapshotReceiver| {
+            // A follower that has never replied may be down, so it gets the latest snapshot instead. So
+            // does one whose log has already reached the snapshot in progress.
             *node == to
                 && (partial.arrived > 0 || *heartbeats_left > 0)
                 && partial.snapshot.last_index > match_index
@@ -69,15 +71,17 @@ impl SnapshotTransfers {
     }
 
     /// Records that a chunk of this snapshot was sent.
-    pub(crate) fn sent(&mut self, node: NodeId, sent: PartialSnapshot) {
+    pub(crate) fn record_sent(&mut self, node: NodeId, partial: PartialSnapshot) {
         let new = SnapshotReceiver {
             node,
-            partial: sent,
+            partial,
             heartbeats_left: 0,
-            target_index: sent.snapshot.last_index,
+            target_index: partial.snapshot.last_index,
             lag: u64::MAX,
         };
         match self.receivers.iter_mut().find(|receiver| receiver.node == node) {
+            // Only a reply extends the timeout. Otherwise resending to a dead follower would block
+            // compaction forever.
             Some(existing) => {
                 *existing = SnapshotReceiver { heartbeats_left: existing.heartbeats_left, ..new }
             }
@@ -117,6 +121,7 @@ impl SnapshotReceiver {
     /// Returns false if the follower has caught up, or has finished a round without reducing its lag.
     fn advance(&mut self, match_index: Index, last_applied: Index, heartbeats_left: u32) -> bool {
         self.heartbeats_left = heartbeats_left;
+        // The lag is only compared at the end of a round (thesis §4.2.1).
         if match_index < self.target_index {
             return true;
         }

@@ -15,6 +15,7 @@ impl<C: Clone> Node<C> {
     pub(crate) fn has_active_leader(&self) -> bool {
         let timeout = self.features.election_timeout_min;
         match self.state.role {
+            // Without CheckQuorum, a leader does not track replies, so it always counts as active.
             Role::Leader => !self.features.check_quorum || self.has_active_quorum(timeout),
             // Without these features the node has no clock, but peers may still request a pre-vote.
             // It then treats its leader as active until the election timer fires.
@@ -30,6 +31,7 @@ impl<C: Clone> Node<C> {
 
     /// Returns true if this leader has heard from a majority, itself included, within the timeout.
     fn has_active_quorum(&self, timeout: Time) -> bool {
+        // The leader sends itself no replies, so its own slot always counts as active.
         let is_active = |(slot, &last_contact): (usize, &Time)| {
             slot == self.own_slot || (self.rules.is_in_touch)(last_contact, self.now, timeout)
         };

@@ -27,6 +27,7 @@ impl DiskState {
     /// Records that a blocking sync has made the log durable up to `last_index`.
     pub(crate) fn record_sync(&mut self, last_index: Index) {
         self.durable_index = last_index;
+        // The log may have been rewritten since the pending syncs began, and this sync covers them.
         self.stale_syncs = self.pending_syncs;
     }
 
@@ -44,6 +45,8 @@ impl DiskState {
     /// Completes the oldest asynchronous sync. Returns true if the durable index advanced.
     pub(crate) fn finish_async_sync(&mut self, up_to: Index) -> bool {
         self.pending_syncs = self.pending_syncs.saturating_sub(1);
+        // Syncs complete in order, so the stale ones come first. The entry at `up_to` may have been
+        // replaced since, and must not count as durable.
         if self.stale_syncs > 0 {
             self.stale_syncs -= 1;
             return false;

@@ -23,7 +23,7 @@ use crate::types::{Entry, HardState, Index, NodeId, Refused, Snapshot};
 ///    quorum holds it durably. A follower calls `apply`, `write`, `sync`, `send`, in this order.
 /// 3. A leader may send its own entries before they are durable (thesis §10.2.1): `write`, `sync_async`, `send`. It
 ///    counts its own copy only after [`Node::durable`](crate::node::Node::durable) was called with their index. So a
-///    committed entry is durable on a quorum, and the leader's disk need not be part of this quorum.
+///    committed entry is durable on a quorum, which need not include the leader.
 /// 4. A step that changes the hard state and the log writes both as one record. After a crash, the disk holds both
 ///    changes or neither.
 /// 5. At the end of a step, the term and the vote are durable.
@@ -149,14 +149,14 @@ pub trait Effects<C> {
     }
 }
 
-/// One atomic write: the changes of a step to the hard state, the snapshot and the log, to be carried out in this
+/// One atomic write: a step's changes to the hard state, the snapshot and the log, applied in that
 /// order.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Record<'a, C> {
     /// The new hard state, if it has changed.
     pub hard_state: Option<HardState>,
-    /// A new snapshot. It replaces the snapshot before it and all entries up to its last index. Later entries stay,
-    /// unless `suffix` replaces them.
+    /// A new snapshot. It replaces the previous snapshot and all entries up to its last index. Later
+    /// entries are kept, unless `suffix` replaces them.
     pub snapshot: Option<Snapshot>,
     /// The new end of the log, if the log has changed.
     pub suffix: Option<Suffix<'a, C>>,
@@ -206,7 +206,7 @@ pub enum Reason {
     Started,
     /// The node has started an election, and will start another one if this one has no winner (§5.2).
     Campaigning,
-    /// The node has given its vote to a candidate (§5.2).
+    /// The node has granted its vote to a candidate (§5.2).
     GrantedVote,
     /// The node received a request from the leader of the current term (§5.2).
     HeardLeader,

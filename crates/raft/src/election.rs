@@ -21,6 +21,8 @@ impl<C: Clone> Node<C> {
         state.leader = None;
         state.votes.clear();
         state.votes.push(state.id);
+        // The new term and the self-vote must be durable before requesting votes. Otherwise the node
+        // could restart and vote for another candidate in this term (§5.2).
         self.persist(None, out);
         out.set_timer(Timer::Election, Reason::Campaigning);
         self.request_votes(is_transfer, out);
@@ -51,6 +53,8 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         let view = self.view(from, message);
+        // Grant at most one vote per term (§5.2), and only to a candidate whose log is at least as
+        // up-to-date, so that every leader has all committed entries (§5.4.1).
         let granted = (self.rules.grant_vote)(&view) && (self.rules.log_up_to_date)(&view);
         if granted {
             self.state.voted_for = Some(from);
@@ -64,6 +68,7 @@ impl<C: Clone> Node<C> {
 
     /// §5.2: a candidate becomes leader when a quorum has voted for it.
     pub(crate) fn receive_vote(&mut self, from: NodeId, message: &Message<'_, C>, out: &mut impl Effects<C>) {
+        // Replies can be delayed or duplicated, so only count each voter once, and only in this term.
         if (self.rules.admit_vote)(&self.view(from, message)) {
             self.state.votes.push(from);
             self.maybe_become_leader(out);

@@ -25,6 +25,7 @@ impl<C: Clone> Node<C> {
         }
         // Checked separately, so that even a faulty `previous_matches` rule cannot leave a gap in the log.
         let has_gap = prev_log_index > self.state.log.last_index();
+        // The consistency check (§5.3): if the previous entry matches, so does the whole log before it.
         if has_gap || !(self.rules.previous_matches)(&self.view(from, message)) {
             return self.reject(from, prev_log_index, out);
         }
@@ -37,6 +38,7 @@ impl<C: Clone> Node<C> {
         self.apply_committed(out);
         // The leader counts the acknowledgement toward a commit, so the entries must be durable first.
         self.persist(changed_from, out);
+        // Acknowledge only what this request has verified. Later entries may be from another leader.
         let match_index = prev_log_index + entries.len() as Index;
         self.send_append_reply(from, Verdict::Accepted { match_index }, out);
     }
@@ -64,9 +66,12 @@ impl<C: Clone> Node<C> {
         snapshot: Snapshot,
         out: &mut impl Effects<C>,
     ) {
+        // A delayed or duplicate snapshot must not roll back the state machine. It is still
+        // acknowledged, so that the leader moves on to the entries after it.
         if let Some(install) = (self.rules.install)(&self.view(from, message)) {
             self.install_snapshot(snapshot, install, out);
         }
+        // The reply carries the current term, which must be durable even if nothing was installed.
         self.persist(None, out);
         self.send_append_reply(from, Verdict::Accepted { match_index: snapshot.last_index }, out);
     }
@@ -88,6 +93,7 @@ impl<C: Clone> Node<C> {
             out,
         );
         out.restore(&snapshot);
+        // The snapshot may replace configuration entries, so it carries the configuration itself (§7).
         if self.features.members {
             self.restore_members(&snapshot, out);
         }
@@ -103,6 +109,7 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) -> bool {
         self.maybe_reset_election_timer(from, message, false, out);
+        // The rejection carries the newer term, which makes a deposed leader step down (§5.1).
         if !(self.rules.heed_leader)(&self.view(from, message)) {
             self.reject(from, index, out);
             return false;
@@ -111,8 +118,10 @@ impl<C: Clone> Node<C> {
         if self.state.role == Role::Leader {
             return false;
         }
+        // A candidate that hears from the leader of its term has lost the election (§5.2).
         self.become_follower(self.state.current_term, Some(from), out);
         self.last_contact.leader = Some(self.now);
+        // If this node was transferring its leadership, it now knows who took over.
         self.end_transfer(Some(from), out);
         true
     }
@@ -123,6 +132,7 @@ impl<C: Clone> Node<C> {
         message: &Message<'_, C>,
         entries: &[Entry<C>],
     ) -> Option<Index> {
+        // A heartbeat or a duplicate request changes nothing, and must not truncate the log (§5.3).
         let splice = (self.rules.splice)(&self.view(from, message))?;
         #[cfg(debug_assertions)]
         self.invariants.note_splice(splice.from, self.state.commit_index);

@@ -60,10 +60,10 @@ impl Invariants {
     /// Asserts the invariants at the end of a step.
     pub(crate) fn check<C>(&mut self, state: &State<C>, disk: &DiskState) {
         if self.is_enabled {
-            let now = Checkpoint::of(state);
-            check_step(self.previous, now);
+            let current = Checkpoint::of(state);
+            check_step(self.previous, current);
             check_state(state, disk);
-            self.previous = now;
+            self.previous = current;
         }
     }
 }
@@ -86,28 +86,31 @@ fn check_state<C>(state: &State<C>, disk: &DiskState) {
     debug_assert_eq!(state.hard_state(), disk.hard_state, "the term and vote were not persisted");
     // Only a leader has progress for its peers.
     for (peer, progress) in state.voters.iter().filter_map(|&peer| Some((peer, state.progress(peer)?))) {
-        let (matched, next) = (progress.match_index, progress.next_index);
-        debug_assert!(matched < next, "match_index {matched} of {peer} is not below next_index {next}");
+        let (match_index, next) = (progress.match_index, progress.next_index);
         debug_assert!(
-            matched <= last_index,
-            "match_index {matched} of {peer} is above last_index {last_index}"
+            match_index < next,
+            "match_index {match_index} of {peer} is not below next_index {next}"
+        );
+        debug_assert!(
+            match_index <= last_index,
+            "match_index {match_index} of {peer} is above last_index {last_index}"
         );
     }
 }
 
-fn check_step(before: Checkpoint, now: Checkpoint) {
-    let (old_term, term) = (before.hard_state.current_term, now.hard_state.current_term);
+fn check_step(previous: Checkpoint, current: Checkpoint) {
+    let (old_term, term) = (previous.hard_state.current_term, current.hard_state.current_term);
     debug_assert!(old_term <= term, "the term decreased from {old_term} to {term}");
-    let (old, new) = (before.commit_index, now.commit_index);
+    let (old, new) = (previous.commit_index, current.commit_index);
     debug_assert!(old <= new, "commit_index decreased from {old} to {new}");
     // A vote and a leader's log are fixed only within a term.
     if old_term != term {
         return;
     }
-    let (old, new) = (before.hard_state.voted_for, now.hard_state.voted_for);
+    let (old, new) = (previous.hard_state.voted_for, current.hard_state.voted_for);
     debug_assert!(old.is_none() || old == new, "the vote in term {term} changed from {old:?} to {new:?}");
-    if before.role == Role::Leader {
-        let (old, new) = (before.last_index, now.last_index);
+    if previous.role == Role::Leader {
+        let (old, new) = (previous.last_index, current.last_index);
         debug_assert!(old <= new, "the leader of term {term} truncated its log from {old} to {new}");
     }
 }

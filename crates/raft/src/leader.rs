@@ -14,7 +14,9 @@ impl<C: Clone> Node<C> {
     pub(crate) fn become_leader(&mut self, out: &mut impl Effects<C>) {
         self.state.role = Role::Leader;
         self.state.leader = Some(self.state.id);
+        // Progress from an earlier term is invalid, because other leaders may have changed the logs.
         self.state.progress.fill(Progress::new(self.state.log.last_index()));
+        // Give the followers a full timeout to reply before CheckQuorum can depose the new leader.
         if self.features.check_quorum {
             self.last_contact.reset(self.state.voters.len(), self.now);
         }
@@ -97,6 +99,7 @@ impl<C: Clone> Node<C> {
     fn send_entries(&mut self, slot: usize, limit: usize, out: &mut impl Effects<C>) {
         let state = &self.state;
         let prev_log_index = state.progress[slot].prev_log_index().min(state.log.last_index());
+        // The previous entry has been compacted, so only a snapshot can catch the follower up (§7).
         let Some(prev_log_term) = state.log.term_at(prev_log_index) else {
             return self.send_snapshot(slot, out);
         };
@@ -116,6 +119,7 @@ impl<C: Clone> Node<C> {
         verdict: Verdict,
         out: &mut impl Effects<C>,
     ) {
+        // A reply from an earlier term describes a log that may have changed since (§5.1).
         if !(self.rules.heeds_answer)(&self.view(self.state.voters[slot], message)) {
             return;
         }
@@ -136,6 +140,7 @@ impl<C: Clone> Node<C> {
         if match_index > last_index {
             return;
         }
+        // A duplicate or reordered reply does not advance matchIndex, so it cannot commit anything.
         if self.state.progress[slot].accept(match_index) {
             self.advance_commit(out);
             let timeout = self.feature_rules.snapshot_patience;
@@ -146,6 +151,7 @@ impl<C: Clone> Node<C> {
                 timeout,
             );
         }
+        // The reply frees space in the send window, so send the entries that were held back.
         let capacity = self.window.capacity(&self.state.progress[slot]);
         if self.state.progress[slot].is_ready(last_index, capacity) {
             self.send_entries(slot, capacity, out);
@@ -164,6 +170,8 @@ impl<C: Clone> Node<C> {
         prev_log_index: Index,
         out: &mut impl Effects<C>,
     ) {
+        // This must precede the staleness check, which would discard a wiped follower's rejection: it
+        // refers to an index that was already acknowledged.
         if self.features.recover_wiped {
             self.maybe_send_match_check(slot, prev_log_index, out);
         }
@@ -172,6 +180,7 @@ impl<C: Clone> Node<C> {
             return;
         }
         let back_up = (self.rules.back_up)(&self.view(self.state.voters[slot], message));
+        // Only a planted bug takes this branch: a leader never truncates its own log (§5.3).
         if let Some(last_index) =
             back_up.cut_log_to.filter(|last_index| *last_index < self.state.log.last_index())
         {
@@ -204,6 +213,7 @@ impl<C: Clone> Node<C> {
             let quorum = (self.rules.commit_quorum)(self.state.voters.len());
             quorum::quorum_index(match_indexes, quorum, self.state.commit_index)
         } else {
+            // Learners do not count, and a joint configuration needs a majority of both voter sets (§6).
             self.joint_quorum_index()
         };
         // Only entries of the current term may be committed by counting replicas (§5.4.2, figure 8).

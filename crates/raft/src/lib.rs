@@ -21,8 +21,8 @@
 //!
 //! A node has no clock, randomness, threads or I/O, and the crate is `#![no_std]`. The *driver* is the code around the
 //! node: it reports events by calling methods of [`Node`], and it carries out the effects that the node writes into a
-//! sink ([`Effects`]). The order of the effects is the order in which they must happen. So "durable before sent" can be
-//! read from a list and does not depend on threads.
+//! sink ([`Effects`]). Effects are emitted in the order in which they must happen, so "persist before sending" can be
+//! checked from the list of effects and does not depend on thread scheduling.
 //!
 //! | event | method |
 //! |---|---|

@@ -52,6 +52,7 @@ impl<C> Log<C> {
     /// of the entries before it. Index 0 has term 0 in every log that begins at 1.
     #[must_use]
     pub fn term_at(&self, index: Index) -> Option<Term> {
+        // The consistency check for the first entry after the snapshot needs this term (§7).
         if index == self.snapshot.last_index {
             Some(self.snapshot.last_term)
         } else {
@@ -93,6 +94,7 @@ impl<C> Log<C> {
     pub fn last_index_of(&self, term: Term) -> Option<Index> {
         let count = self.entries.partition_point(|entry| entry.term <= term) as Index;
         let last = self.snapshot.last_index + count;
+        // Index 0 has term 0, but is not an entry.
         (last > 0 && self.term_at(last) == Some(term)).then_some(last)
     }
 
@@ -158,11 +160,13 @@ impl<C> Log<C> {
         let covered = snapshot.last_index.checked_sub(self.snapshot.last_index);
         match covered.and_then(|covered| usize::try_from(covered).ok()) {
             Some(covered) if keep_tail && covered <= self.entries.len() => {
+                // The kept entries now follow a different prefix, so observers must check them again.
                 if self.term_at(snapshot.last_index) != Some(snapshot.last_term) {
                     self.mark_changed(snapshot.last_index + 1);
                 }
                 self.entries.drain(..covered);
             }
+            // The tail is not wanted, or the snapshot's last index lies outside this log (figure 13).
             _ => {
                 self.entries.clear();
                 self.mark_changed(snapshot.last_index.saturating_add(1));

@@ -11,7 +11,7 @@ use crate::types::{Index, NodeId};
 #[doc(hidden)]
 pub use crate::compat::members::*;
 
-/// The nodes in one word of a [`NodeSet`].
+/// The number of nodes that one word of a [`NodeSet`] represents.
 const WORD_BITS: u8 = u64::BITS as u8;
 
 /// A set of nodes.

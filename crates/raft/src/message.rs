@@ -155,7 +155,7 @@ pub enum Extension {
     },
     /// The reply to a MatchCheck if the entry is gone. Otherwise there is no reply.
     MatchLost {
-        /// The index that the leader asked about.
+        /// The `match_index` of the MatchCheck that this answers.
         match_index: Index,
     },
 }
@@ -170,7 +170,7 @@ pub enum Verdict {
         /// snapshot.
         match_index: Index,
     },
-    /// The request was of an old term, or the follower's log does not have the leader's entry at `prev_log_index`.
+    /// The request had a stale term, or the follower's log lacks the leader's entry at `prev_log_index`.
     Rejected {
         /// Identifies the rejected request: its `prev_log_index`, or the last index of its snapshot.
         prev_log_index: Index,

@@ -1,8 +1,9 @@
 //! A node as a state machine: events in, effects out.
 //!
-//! This file looks at the role and the message and calls the code in `election.rs`, `follower.rs` and `leader.rs`. It
-//! also holds the steps that all roles share: enter a term, write, apply, take a snapshot. It calls its table of
-//! `Rules` for every decision and must not depend on which table it is, because a table may have a planted mistake.
+//! This file dispatches on the role and the message to `election.rs`, `follower.rs` and `leader.rs`.
+//! It also has the steps that all roles share: adopting a term, persisting, applying and compacting.
+//! Every decision goes through the `Rules` table, and the code must work with any table, because
+//! one may contain a planted bug.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -86,6 +87,7 @@ impl<C: Clone> Node<C> {
             "leases and changes of members need check_quorum"
         );
         let Config { id, mut voters, entries_per_append, snapshot_every } = config;
+        // Slots are found by binary search, and a duplicate voter would inflate the quorum size.
         voters.sort_unstable();
         voters.dedup();
         let members = Members::of(&voters);
@@ -100,6 +102,7 @@ impl<C: Clone> Node<C> {
         let Stored { hard_state, snapshot, entries } = stored;
         let log = Log::new(snapshot, entries);
         let last_index = log.last_index();
+        // A snapshot at index 0 is the initial state, so there is nothing to restore.
         if snapshot.last_index > 0 {
             out.restore(&snapshot);
         }
@@ -110,6 +113,8 @@ impl<C: Clone> Node<C> {
             role: Role::Follower,
             leader: None,
             log,
+            // The commit index is not persisted (figure 2). Only the snapshot is known to be committed;
+            // the leader reports the rest.
             commit_index: snapshot.last_index,
             last_applied: snapshot.last_index,
             votes: Vec::with_capacity(voters.len()),
@@ -187,6 +192,7 @@ impl<C: Clone> Node<C> {
             Role::Follower | Role::Candidate if !self.may_campaign() => {
                 out.set_timer(Timer::Election, Reason::Started);
             }
+            // Check that the election can be won before incrementing the term (thesis §9.6).
             Role::Follower | Role::Candidate if self.features.pre_vote => self.start_pre_vote(out),
             Role::Follower | Role::Candidate => self.campaign(false, out),
             Role::Leader => {}
@@ -198,6 +204,8 @@ impl<C: Clone> Node<C> {
     pub fn heartbeat_timeout(&mut self, out: &mut impl Effects<C>) {
         match self.state.role {
             Role::Leader => {
+                // An isolated leader steps down first: its heartbeats could keep followers that still
+                // receive them from electing a leader that can make progress (thesis §6.2).
                 if !self.step_down_if_isolated(out) {
                     self.snapshot_transfers.on_heartbeat();
                     self.broadcast_heartbeat(out);
@@ -221,6 +229,8 @@ impl<C: Clone> Node<C> {
         if from == self.state.id || self.features.check_quorum && self.ignores_vote_request(from, &message) {
             return;
         }
+        // A newer term makes any node a follower (§5.1). The sender may be a candidate, so the leader
+        // of that term is not known yet.
         if (self.rules.adopt_term)(&self.view(from, &message)) {
             self.become_follower(message.term, None, out);
         }
@@ -250,6 +260,7 @@ impl<C: Clone> Node<C> {
         }
         // A newly adopted term must be durable at the end of the step, even if no reply was sent.
         self.persist(None, out);
+        // The message may have committed a configuration, which allows the next step of the change.
         if self.features.members {
             self.advance_membership_change(out);
         }
@@ -309,6 +320,7 @@ impl<C: Clone> Node<C> {
         let result = match self.state.role {
             Role::Leader => match self.transfer {
                 None => Ok(self.propose(command, out)),
+                // New entries could keep the transfer target from catching up (thesis §3.10).
                 Some(Transfer { to, .. }) => Err(Refused::NotLeader { hint: Some(to) }),
             },
             Role::Follower | Role::Candidate => Err(Refused::NotLeader { hint: self.state.leader }),
@@ -323,6 +335,7 @@ impl<C: Clone> Node<C> {
         // The leader's own copy may complete a quorum (thesis §10.2.1).
         if advanced && self.state.role == Role::Leader {
             self.advance_commit(out);
+            // The commit may have included a configuration entry (§6).
             if self.features.members {
                 self.advance_membership_change(out);
             }
@@ -347,10 +360,12 @@ impl<C: Clone> Node<C> {
         if self.state.role == Role::Leader {
             out.cancel_timer(Timer::Heartbeat);
             out.set_timer(Timer::Election, Reason::SteppedDown);
+            // A follower cannot confirm reads or catch up other nodes, so drop the leader-only state.
             self.reject_pending_reads(leader, out);
             self.snapshot_transfers.clear_receivers();
             self.promotion = None;
         }
+        // The vote is cleared only in a newer term. Otherwise the node could vote twice (§5.2).
         self.state.voted_for = (self.rules.remembered_vote)(&self.state, term);
         self.state.current_term = term;
         self.state.role = Role::Follower;
@@ -385,6 +400,7 @@ impl<C: Clone> Node<C> {
     ) {
         let hard_state = self.state.hard_state();
         let hard_state_changed = hard_state != self.disk.hard_state;
+        // Avoid the fsync on steps that change nothing durable, such as heartbeats.
         if !hard_state_changed && snapshot.is_none() && log_changed_from.is_none() {
             return;
         }
@@ -392,6 +408,7 @@ impl<C: Clone> Node<C> {
         out.write(Record { hard_state: hard_state_changed.then_some(hard_state), snapshot, suffix });
         out.sync();
         self.disk.hard_state = hard_state;
+        // A sync covers all earlier writes too, so the whole log is durable.
         self.disk.record_sync(self.state.log.last_index());
     }
 
@@ -405,6 +422,7 @@ impl<C: Clone> Node<C> {
             // One entry at a time, so that each reply directly follows the apply of its own entry.
             for (index, entry) in (first..).zip(entries) {
                 out.apply(index, slice::from_ref(entry));
+                // No-ops have no client, and the clients of earlier terms are not waiting on this leader.
                 if let Some(command) = entry.command.as_ref().filter(|_| entry.term == current_term) {
                     out.reply(index, command);
                 }
@@ -429,11 +447,13 @@ impl<C: Clone> Node<C> {
     #[inline(never)]
     fn take_snapshot(&mut self, out: &mut impl Effects<C>) {
         let last_index = (self.rules.snapshot_up_to)(&self.state);
+        // A snapshot needs its last term (§7). Only a replaced rule can choose an index outside the log.
         let Some(last_term) = self.state.log.term_at(last_index) else { return };
         let data_id = match self.features.members {
             true => self.snapshot_with_members(last_index, out),
             false => Some(out.snapshot()),
         };
+        // A joining node may not know the configuration yet, and a snapshot must include it (§7).
         let Some(data_id) = data_id else { return };
         let snapshot = Snapshot { last_index, last_term, state: data_id };
         self.state.log.compact_to(snapshot, true);
@@ -441,6 +461,7 @@ impl<C: Clone> Node<C> {
         // entries count as applied.
         (self.state.last_applied, self.state.commit_index) =
             (last_index, self.state.commit_index.max(last_index));
+        // No sync is needed: the covered entries stay on disk until this record is durable.
         out.write(Record { hard_state: None, snapshot: Some(snapshot), suffix: None });
     }
 

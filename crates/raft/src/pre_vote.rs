@@ -11,6 +11,8 @@ use crate::types::NodeId;
 impl<C: Clone> Node<C> {
     /// Requests pre-votes from all peers. The election timer restarts in case they do not reply.
     pub(crate) fn start_pre_vote(&mut self, out: &mut impl Effects<C>) {
+        // A pre-vote does not change the term. Forgetting the leader lets the replies count, until a
+        // leader is heard from again.
         self.become_follower(self.state.current_term, None, out);
         out.set_timer(Timer::Election, Reason::Campaigning);
         self.pre_votes.clear();
@@ -25,6 +27,7 @@ impl<C: Clone> Node<C> {
     /// Handles a PreVote. The reply carries the receiver's term, so that a stale node learns it. With the
     /// thesis's rules, the request does not reset the receiver's election timer.
     pub(crate) fn receive_pre_vote(&self, from: NodeId, message: &Message<'_, C>, out: &mut impl Effects<C>) {
+        // Nothing is persisted, because a pre-vote changes neither the term nor the vote (thesis §9.6).
         let granted = (self.rules.grant_pre_vote)(&self.view(from, message), self.has_active_leader());
         let reply = Extension::PreVoteReply { asked_in: message.term, granted };
         self.send_extension(from, reply, out);
@@ -49,6 +52,7 @@ impl<C: Clone> Node<C> {
 
     fn campaign_if_pre_elected(&mut self, out: &mut impl Effects<C>) {
         if self.is_quorum(&self.pre_votes, self.rules.election_quorum) {
+            // End the pre-vote, so that late replies cannot start a second election.
             self.pre_votes.clear();
             self.campaign(false, out);
         }

@@ -36,6 +36,7 @@ impl SendWindow {
             return self.entries_per_append;
         }
         let in_flight = match progress.mode {
+            // While probing, the entries between matchIndex and nextIndex have not been sent.
             Mode::Probe => 0,
             Mode::Replicate => progress.prev_log_index().saturating_sub(progress.match_index),
         };
@@ -88,6 +89,7 @@ impl Progress {
             self.next_index = match_index + 1;
         }
         let advanced = match_index > self.match_index;
+        // Replies can be reordered, and an older one must not lower matchIndex.
         self.match_index = self.match_index.max(match_index);
         advanced
     }
@@ -116,14 +118,17 @@ impl Progress {
     #[must_use]
     pub fn is_ready(&self, last_index: Index, max_batch: usize) -> bool {
         let max_batch = max_batch as u64;
-        let entries = (last_index + 1).saturating_sub(self.next_index).min(max_batch);
+        let batch_size = (last_index + 1).saturating_sub(self.next_index).min(max_batch);
         let in_flight = self.prev_log_index().saturating_sub(self.match_index);
-        let is_worth_sending = entries >= MIN_BATCH.min(max_batch) && IN_FLIGHT_RATIO * entries > in_flight;
-        self.mode == Mode::Replicate && entries > 0 && (in_flight == 0 || is_worth_sending)
+        let is_worth_sending =
+            batch_size >= MIN_BATCH.min(max_batch) && IN_FLIGHT_RATIO * batch_size > in_flight;
+        // Do not pipeline while probing: until the logs are known to match, batches may be rejected.
+        self.mode == Mode::Replicate && batch_size > 0 && (in_flight == 0 || is_worth_sending)
     }
 
     /// Rewinds to the first unacknowledged entry, because it may have been lost (§5.1: servers retry).
     pub fn rewind(&mut self) {
+        // While probing, matchIndex may be far below the point where the logs diverge.
         if self.mode == Mode::Replicate {
             self.next_index = self.match_index + 1;
         }
@@ -131,6 +136,7 @@ impl Progress {
 
     /// Records that everything up to `last_sent` was sent. While the leader probes, `next_index` stays.
     pub fn record_sent(&mut self, last_sent: Index) {
+        // Advance optimistically, so that the next batch need not wait for a reply (thesis §10.2.2).
         if self.mode == Mode::Replicate {
             self.next_index = last_sent + 1;
         }

@@ -32,6 +32,7 @@ impl<C: Clone> Node<C> {
         }
         // An open round was sent before this read arrived, so only the next round can confirm it.
         self.reads.pending.push((token, self.reads.round + 1));
+        // Only one round is open at a time. If there is one, the next starts when it is confirmed.
         if self.reads.confirmed_by.is_empty() {
             self.start_read_round(out);
         }
@@ -75,6 +76,7 @@ impl<C: Clone> Node<C> {
             self.reads.sent_at = (self.feature_rules.round_start)(self.reads.sent_at, self.now);
             self.send_round(out);
         } else if self.features.lease_drift.is_some() {
+            // Abandon any open round: a new one has a later send time, and so gives a longer lease.
             self.reads.confirmed_by.clear();
             self.start_read_round(out);
         }
@@ -88,7 +90,9 @@ impl<C: Clone> Node<C> {
         round: u64,
         out: &mut impl Effects<C>,
     ) {
+        // A heartbeat refers to no log entry, so a rejection carries index 0.
         if self.accept_leader(from, message, 0, out) {
+            // The reply carries the current term, which may have just changed.
             self.persist(None, out);
             self.send_extension(from, Extension::HeartbeatReply { round }, out);
         }
@@ -110,6 +114,7 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         let ReadState { round, confirmed_by, .. } = &self.reads;
+        // Ignore a reply if no round is open, or if it is a duplicate that would count a node twice.
         let is_new_ack = !confirmed_by.is_empty() && !confirmed_by.contains(&from);
         if is_new_ack && (self.rules.confirms)(&self.view(from, message), *round) {
             self.reads.confirmed_by.push(from);
@@ -124,6 +129,8 @@ impl<C: Clone> Node<C> {
         }
         self.reads.confirmed_by.clear();
         self.reads.confirmed_round = self.reads.round;
+        // The lease runs from when the round was sent, because a follower may have received it
+        // immediately (thesis §6.4.1).
         self.reads.lease = self.features.lease_drift.map(|drift| Lease {
             asked_at: self.reads.sent_at,
             confirmed_at: self.now,
@@ -140,6 +147,7 @@ impl<C: Clone> Node<C> {
         if !self.reads.has_pending() || !(self.rules.may_read)(&self.state) {
             return;
         }
+        // The leader applies entries as it commits them, so lastApplied has reached the read index.
         let (confirmed, index) = (self.reads.confirmed_round, self.state.last_applied);
         self.reads.pending.retain(|&(token, round)| {
             let is_confirmed = round <= confirmed;
@@ -148,6 +156,7 @@ impl<C: Clone> Node<C> {
             }
             !is_confirmed
         });
+        // The remaining reads arrived after the confirmed round was sent, so they need another one.
         if self.reads.has_pending() && self.reads.confirmed_by.is_empty() {
             self.start_read_round(out);
         }

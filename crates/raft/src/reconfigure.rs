@@ -58,6 +58,7 @@ impl<C: Clone> Node<C> {
         if voters.is_empty() || voters.iter().any(|node| learners.contains(node)) {
             return Err(MembershipError::Impossible);
         }
+        // A retried request succeeds without appending a second entry.
         if current.voters == voters && current.learners == learners {
             return Ok(self.state.members_since);
         }
@@ -81,8 +82,8 @@ impl<C: Clone> Node<C> {
         let is_changed = |node: &NodeId| current.voters.contains(*node) != voters.contains(*node);
         let changed_count = current.voters.union(voters).iter().filter(is_changed).count();
         // If at most one voter changes, the old and new majorities always overlap (thesis §4.1).
-        let is_direct = changed_count == 0 || changed_count == 1 && self.features.single_changes;
-        let outgoing = if is_direct { NodeSet::default() } else { current.voters };
+        let skips_joint = changed_count == 0 || changed_count == 1 && self.features.single_changes;
+        let outgoing = if skips_joint { NodeSet::default() } else { current.voters };
         let index = self
             .append_members(Members { voters, outgoing, learners }, out)
             .ok_or(MembershipError::Impossible)?;
@@ -95,10 +96,13 @@ impl<C: Clone> Node<C> {
     fn is_lagging(&self, learner: NodeId) -> bool {
         let Some(slot) = self.state.slot(learner) else { return false };
         let timeout = self.features.election_timeout_max;
+        // Under load, the commit index keeps moving. A learner that has finished a recent catch-up
+        // round only needs to have reached that round's target (thesis §4.2.1).
         let round = self
             .recent_promotion_round(ROUND_VALIDITY_TIMEOUTS)
             .filter(|round| round.finished.contains(learner));
         let target_index = round.map_or(self.state.commit_index, |round| round.target_index);
+        // A learner that has caught up may have failed since, so it must also be responsive.
         !(self.rules.has_caught_up)(&self.state.progress[slot], target_index)
             || !(self.rules.is_in_touch)(self.last_contact.voters[slot], self.now, timeout)
     }
@@ -111,6 +115,7 @@ impl<C: Clone> Node<C> {
 
     /// Records which learners have finished the current round.
     fn update_promotion_round(&mut self) {
+        // A round only counts if it is finished within one election timeout (thesis §4.2.1).
         let Some(round) = self.recent_promotion_round(1) else { return };
         let has_finished = |learner: &NodeId| {
             self.state
@@ -129,6 +134,7 @@ impl<C: Clone> Node<C> {
             self.end_transfer(None, out);
         }
         let index = self.append(Some(command), out);
+        // The configuration takes effect when it is appended, not when it is committed (§6).
         self.config_history.push(IndexedMembers { index, members });
         self.update_active_members();
         self.promotion = None;
@@ -153,6 +159,7 @@ impl<C: Clone> Node<C> {
         if is_latest && members.is_joint() && (self.rules.leaves_joint)(&self.state) {
             self.append_members(Members { outgoing: NodeSet::default(), ..members }, out);
         }
+        // A removed leader steps down only once its removal is committed (thesis §4.2.2).
         if (self.rules.retires)(&self.state) {
             self.become_follower(self.state.current_term, None, out);
         }
@@ -183,6 +190,7 @@ impl<C: Clone> Node<C> {
 
     /// Reloads the configurations from this index on, after those entries were appended or replaced.
     pub(crate) fn load_members_from_log(&mut self, from: Index, out: &impl Effects<C>) {
+        // An uncommitted configuration can be overwritten, and the previous one then applies again (§6).
         if (self.rules.takes_back)(&self.state, from) {
             self.config_history.truncate(from);
         }
@@ -201,6 +209,7 @@ impl<C: Clone> Node<C> {
         last_index: Index,
         out: &mut impl Effects<C>,
     ) -> Option<u64> {
+        // Store the configuration as of the snapshot's last index. A later one may still be rolled back.
         let members = self.config_history.since(last_index).first().map(|first| first.members)?;
         if members.voters.is_empty() {
             return None;
@@ -235,6 +244,7 @@ impl<C: Clone> Node<C> {
         self.snapshot_transfers.retain_receivers(|node| nodes.contains(&node));
         self.has_simple_quorum = !members.is_joint() && members.voters.len() == nodes.len();
         (self.state.voters, self.state.progress) = (nodes, progress);
+        // Slots are positions in the sorted node list, so this node's slot may have moved.
         self.own_slot = self.state.slot(self.state.id).unwrap_or(0);
     }
 
@@ -250,6 +260,7 @@ impl<C: Clone> Node<C> {
         if self.has_simple_quorum {
             return quorum::has_quorum(nodes, quorum_size(self.state.voters.len()));
         }
+        // Learners do not count, and a joint configuration needs a quorum of both voter sets (§6).
         let count_votes = |voters: NodeSet| nodes.iter().filter(|node| voters.contains(**node)).count();
         self.voter_sets().all(|voters| count_votes(voters) >= quorum_size(voters.len()))
     }

@@ -19,6 +19,7 @@ impl<C: Clone> Node<C> {
             self.snapshot_transfers.snapshot_for(to, progress.match_index, *self.state.log.snapshot());
         let PartialSnapshot { snapshot, arrived: received } = partial;
         let chunk_count = out.pieces(&snapshot);
+        // A snapshot that fits in one message needs no transfer state, and entries can follow it.
         if chunk_count <= 1 {
             progress.record_sent(snapshot.last_index);
             let body = Body::InstallSnapshot(snapshot);
@@ -26,7 +27,7 @@ impl<C: Clone> Node<C> {
         }
         // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
         progress.mode = Mode::Probe;
-        self.snapshot_transfers.sent(to, partial);
+        self.snapshot_transfers.record_sent(to, partial);
         let chunk_index = received.min(chunk_count - 1);
         self.send_extension(to, Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count }, out);
     }
@@ -40,6 +41,7 @@ impl<C: Clone> Node<C> {
         (snapshot, chunk_index, chunk_count): (Snapshot, u32, u32),
         out: &mut impl Effects<C>,
     ) {
+        // The rules treat a chunk like the InstallSnapshot that it is a part of.
         let request = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
         if !self.accept_leader(from, &request, snapshot.last_index, out) {
             return;
@@ -64,6 +66,7 @@ impl<C: Clone> Node<C> {
             }
             self.snapshot_transfers.incoming = Some(PartialSnapshot { snapshot, arrived: received });
         }
+        // The chunk need not be durable, but the term in the reply must be.
         self.persist(None, out);
         self.send_extension(
             from,
@@ -81,6 +84,7 @@ impl<C: Clone> Node<C> {
         (last_index, received): (Index, u32),
         out: &mut impl Effects<C>,
     ) {
+        // Ignore replies to chunks that this node sent in an earlier term.
         if self.state.role != Role::Leader || message.term != self.state.current_term {
             return;
         }
@@ -88,11 +92,13 @@ impl<C: Clone> Node<C> {
         let needs_snapshot = |slot: &usize| self.state.progress[*slot].match_index < last_index;
         let Some(slot) = self.state.slot(from).filter(needs_snapshot) else { return };
         let partial = self.snapshot_transfers.record_reply(from, self.feature_rules.snapshot_patience);
+        // A reply about another snapshot shows that the follower is alive, but its count does not apply.
         let Some(partial) = partial.filter(|partial| partial.snapshot.last_index == last_index) else {
             return;
         };
         let previous = partial.arrived;
         partial.arrived = (self.rules.resume_at)(previous, received);
+        // Send only on progress. Otherwise each duplicate reply would start another stream of chunks.
         if partial.arrived > previous {
             self.send_snapshot(slot, out);
         } else if partial.arrived == 0 && previous > 0 {

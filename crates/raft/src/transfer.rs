@@ -18,10 +18,12 @@ impl<C: Clone> Node<C> {
     /// Returns false and does nothing if this node is not the leader, `to` is not another voter, or a
     /// transfer is in progress.
     pub fn transfer(&mut self, to: NodeId, out: &mut impl Effects<C>) -> bool {
+        // Only a leader has progress, and only for its peers, so this also checks the role and `to`.
         let is_voter = self.state.members.voters.contains(to) && self.state.progress(to).is_some();
         let can_transfer = is_voter && self.transfer.is_none();
         if can_transfer {
             self.transfer = Some(Transfer { to, started_at: self.now });
+            // The target's vote requests bypass the check that leases rely on (thesis §4.2.3).
             self.reads.on_transfer_start();
             self.maybe_send_timeout_now(out);
         }
@@ -47,6 +49,7 @@ impl<C: Clone> Node<C> {
     pub(crate) fn continue_transfer(&mut self, out: &mut impl Effects<C>) {
         let Some(Transfer { started_at, .. }) = self.transfer else { return };
         let elapsed = self.now.saturating_sub(started_at);
+        // The target may be down, and the leader refuses proposals until it aborts (thesis §3.10).
         if (self.rules.gives_transfer_up)(elapsed, self.features.election_timeout_max) {
             self.end_transfer(None, out);
         } else {

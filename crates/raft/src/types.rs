@@ -43,9 +43,9 @@ pub struct HardState {
 /// The role of a node (§5.1, figure 4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
-    /// Answers the requests of candidates and leaders, and sends none.
+    /// Responds to requests from candidates and leaders.
     Follower,
-    /// Asks for votes in a term that it has started.
+    /// Requests votes in a term that it has started.
     Candidate,
     /// Orders the commands of clients. A term has at most one leader.
     Leader,
@@ -68,7 +68,7 @@ pub struct Config {
 /// Why a node refused a client's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// Only the leader takes requests (§8).
+    /// Only the leader accepts requests (§8).
     NotLeader {
         /// The leader of the current term, if this node knows it.
         hint: Option<NodeId>,

@@ -39,7 +39,9 @@ impl<C: Clone> Node<C> {
         (match_index, match_term): (Index, Term),
         out: &mut impl Effects<C>,
     ) {
+        // Only the current leader's check is meaningful: another leader may have replaced the entry.
         if term == self.state.current_term && !self.state.log.matches_term(match_index, match_term) {
+            // The reply carries the current term, which may have just changed.
             self.persist(None, out);
             self.send_extension(from, Extension::MatchLost { match_index }, out);
         }

@@ -209,19 +209,19 @@ macro_rules! scripts {
 }
 
 scripts! {
-    a_candidate_behind_a_quorum_cannot_win
-    a_conflicting_tail_is_replaced_by_the_leaders
-    a_crash_takes_only_what_was_not_durable
-    a_follower_far_behind_catches_up_in_batches
-    a_leader_cut_off_gives_way_and_its_entries_vanish
-    a_lost_append_is_sent_again
-    a_request_is_answered_once_a_quorum_holds_it
-    a_single_node_elects_itself_and_commits_what_is_durable
-    a_snapshot_takes_the_place_of_entries_and_of_messages
-    a_split_vote_has_no_winner_and_the_next_term_has_one
-    an_old_leaders_entries_commit_with_the_new_leaders_no_op
-    the_first_to_time_out_wins
-    what_is_worth_no_message_waits_for_an_answer
+    candidate_with_stale_log_loses_election
+    client_gets_reply_once_a_quorum_stores_the_entry
+    crash_loses_only_unsynced_writes
+    earlier_term_entries_commit_with_the_new_leaders_no_op
+    first_node_to_time_out_wins_election
+    isolated_leader_steps_down_and_loses_uncommitted_entries
+    lagging_follower_catches_up_in_batches
+    leader_overwrites_conflicting_follower_entries
+    leader_sends_snapshot_in_place_of_compacted_entries
+    lost_append_entries_is_resent
+    single_node_elects_itself_and_commits_after_fsync
+    small_appends_wait_for_the_pending_reply
+    split_vote_is_resolved_in_the_next_term
 }
 
 #[test]

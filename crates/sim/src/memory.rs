@@ -62,6 +62,7 @@ impl MemoryGuard {
         if estimate <= self.verified_bytes {
             return true;
         }
+        // The margin of one eighth avoids probing the allocator again at every estimate.
         self.verified_bytes = estimate + estimate / 8;
         // Any table may double before the next check, which needs that much additional memory.
         can_allocate(self.verified_bytes)
@@ -86,6 +87,7 @@ fn can_allocate(bytes: u64) -> bool {
     // The probe is never written to, so it costs only address space.
     let mut probe = Vec::<u8>::new();
     let fits = usize::try_from(bytes).is_ok_and(|bytes| probe.try_reserve_exact(bytes).is_ok());
+    // Keeps the optimizer from removing the allocation.
     black_box(probe);
     fits
 }

@@ -132,8 +132,8 @@ pub trait Runner {
     /// asks for does not fit into memory.
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported>;
 
-    /// Returns the reason why the system cannot run `plan`, if there is one. By default this starts the cluster and ends the
-    /// run before the first event.
+    /// Returns the reason why the system cannot run `plan`, if any. By default this starts the cluster
+    /// and ends the run before the first event.
     fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
         self.run(plan.clone(), &Settings { max_events: 0, ..Settings::default() }).err()
     }
@@ -329,12 +329,14 @@ impl<S: System> Simulation<S> {
         observer: Option<Box<dyn RunObserver>>,
     ) -> Result<Verdict, Unsupported> {
         self.causes.clear();
+        // A scenario that expects a violation must see it, even if it is listed as a known failure.
         let strict = expects_violation(&plan).then(|| self.exemptions.strict());
         let exemptions = strict.as_ref().unwrap_or(&self.exemptions);
         let systems = Systems::<S>::configure(&plan)?;
         self.monitor.iter().for_each(|monitor| _ = monitor.runs.fetch_add(1, Ordering::Relaxed));
         let waits_for_marker = plan.waits_for_marker();
         let mut world = World::new(systems, plan, self.allocations.take());
+        // Markers are counted by the checkers, so a timeline that waits for one needs them.
         world.environment.checks_enabled = settings.checks || waits_for_marker;
         world.environment.checks.waive(S::waives());
         world.environment.checks.exempt(exemptions);
@@ -346,6 +348,7 @@ impl<S: System> Simulation<S> {
         }
         world.environment.trace.reset(settings.keep);
         let wants_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
+        // Contents refer to positions in the trace, so they are useless without one.
         world.environment.contents.reset(wants_contents && settings.keep == Keep::All);
         if let Some(observer) = &observer {
             world.environment.log = observer.wants_log().then(Box::default);
@@ -353,6 +356,7 @@ impl<S: System> Simulation<S> {
         }
         world.environment.action_log = settings.story.then(Box::default);
         (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
+        // A panic in the system under test is a result of the run, not a reason to abort the campaign.
         let result = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.monitor.as_deref())));
         let panicked = match result {
             // Without its trace, the run may fit. A failure would make the result depend on observing it.
@@ -400,6 +404,7 @@ impl<S: System> World<S> {
                 }
             }
         }
+        // The audit is slow, so skip it if the run ended early or has already violated safety.
         if (self.recovery.is_some() || self.faults_ended)
             && self.environment.checks.findings().outcome().is_none()
         {
@@ -437,6 +442,7 @@ impl<S: System> World<S> {
     fn exceeded_limit(&self, settings: &Settings) -> Option<String> {
         let Environment { counters, messages, .. } = &self.environment;
         let limit_message = self.exceeds_limits(settings).then(|| {
+            // The first limit that applies is reported. A message storm also lists the busiest links.
             let (limit, is_storm) = if counters.events >= settings.max_events {
                 (format!("still running after {} events", settings.max_events), false)
             } else if counters.events >= self.event_budget() {
@@ -480,7 +486,8 @@ impl<S: System> World<S> {
         self.stop_livelock_sampling();
         self.restore_admin_counts();
         panicked.iter().for_each(|finding| self.environment.checks.report(finding.clone()));
-        // An undecided answer follows a Log Order violation. If that is exempt, nothing else fails the run.
+        // An undecided history follows a Log Order violation. If that violation is exempt, only the
+        // search can still fail the run.
         let checks = &self.environment.checks;
         let is_undecided =
             checks.is_history_undecided() && checks.findings().of(Property::LogOrder).is_none();

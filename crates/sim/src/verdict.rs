@@ -256,7 +256,8 @@ impl Verdict {
         let expected_violation_occurred = |expected: &ExpectationResult| {
             expected.held && matches!(expected.kind(), ExpectationKind::Violation(_))
         };
-        let is_invariant = self.early.iter().any(|is_invariant| is_invariant.finding.property == property);
+        let is_invariant = self.early.iter().any(|violation| violation.finding.property == property);
+        // Invariant violations on the way to an expected violation are part of the same bug.
         self.expected.iter().any(expects_property)
             || is_invariant && self.expected.iter().any(expected_violation_occurred)
     }

@@ -59,7 +59,7 @@ const STALL_LABELS: [(Stall, &str); 5] = [
 #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds share one trail")]
 pub(crate) fn expectation_trail(kind: ExpectationKind<'_>) -> Vec<&'static str> {
     let [violates, leader_within, committed_at_least, finally, sometimes, never] = EXPECTATION_KINDS;
-    let word = match kind {
+    let kind_label = match kind {
         ExpectationKind::Violation(_) => Some(violates),
         ExpectationKind::LeaderWithin(_) => Some(leader_within),
         ExpectationKind::CommittedAtLeast(_) => Some(committed_at_least),
@@ -68,7 +68,7 @@ pub(crate) fn expectation_trail(kind: ExpectationKind<'_>) -> Vec<&'static str> 
         ExpectationKind::Condition(Quantifier::Never, _) => Some(never),
         _ => None,
     };
-    [EXPECTATION_LABEL].into_iter().chain(word).collect()
+    [EXPECTATION_LABEL].into_iter().chain(kind_label).collect()
 }
 
 /// The causal trail of a violation, latest first. Empty for properties that are not tied to a

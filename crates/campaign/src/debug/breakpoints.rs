@@ -92,13 +92,13 @@ impl WatchedValue {
     /// Returns an error if there is no such value.
     pub fn parse(text: &str, nodes: u8) -> Result<Self, SyntaxError> {
         let find_field =
-            |name: &str| FIELDS.iter().find(|(known, _)| *known == name).map(|(_, find_field)| *find_field);
+            |name: &str| FIELDS.iter().find(|(candidate, _)| *candidate == name).map(|(_, field)| *field);
         let Some((name, attribute)) = text.split_once('.') else {
             let highest = find_field(text).map(Self::Highest);
-            let known = ["leader"].into_iter().chain(FIELDS.map(|(name, _)| name));
+            let known_names = ["leader"].into_iter().chain(FIELDS.map(|(name, _)| name));
             return match text {
                 "leader" => Ok(Self::Leader),
-                _ => highest.ok_or_else(|| unknown_value_error(text, 0, nearest(text, known))),
+                _ => highest.ok_or_else(|| unknown_value_error(text, 0, nearest(text, known_names))),
             };
         };
         let node = parse_node(name, 0, nodes)?;
@@ -106,8 +106,8 @@ impl WatchedValue {
             "role" => Ok(Self::Role(node)),
             "up" => Ok(Self::Up(node)),
             _ => find_field(attribute).map(|field| Self::OfNode(node, field)).ok_or_else(|| {
-                let known = ["role", "up"].into_iter().chain(FIELDS.map(|(name, _)| name));
-                unknown_value_error(attribute, name.len() + 1, nearest(attribute, known))
+                let known_names = ["role", "up"].into_iter().chain(FIELDS.map(|(name, _)| name));
+                unknown_value_error(attribute, name.len() + 1, nearest(attribute, known_names))
             }),
         }
     }
@@ -143,7 +143,7 @@ fn field_value(field: Field, observation: &Observation) -> u64 {
 /// The name of a field, as users type it.
 #[must_use]
 pub fn field_name(field: Field) -> &'static str {
-    FIELDS.iter().find(|(_, known)| *known == field).map_or("?", |(name, _)| name)
+    FIELDS.iter().find(|(_, candidate)| *candidate == field).map_or("?", |(name, _)| name)
 }
 
 /// Parses a node name such as `n1`. `offset` is the name's offset in the input, used in the error.

@@ -184,11 +184,11 @@ pub const COMMANDS: [CommandSpec; 34] = [
 
 const fn spec(
     names: &'static [&'static str],
-    takes: &'static str,
-    about: &'static str,
+    synopsis: &'static str,
+    description: &'static str,
     parse: fn(&mut ArgParser<'_>) -> Result<Command, SyntaxError>,
 ) -> CommandSpec {
-    CommandSpec { names, takes, about, parse }
+    CommandSpec { names, takes: synopsis, about: description, parse }
 }
 
 impl Command {
@@ -390,8 +390,8 @@ impl<'a> ArgParser<'a> {
             ));
         }
         let (offset, word) = self.expect("a duration such as 500ms")?;
-        let time = duration::parse(word).ok().filter(|time| *time > 0);
-        time.ok_or_else(|| {
+        let nanos = duration::parse(word).ok().filter(|nanos| *nanos > 0);
+        nanos.ok_or_else(|| {
             syntax_error(
                 offset,
                 word,

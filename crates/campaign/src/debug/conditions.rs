@@ -30,7 +30,7 @@ impl Input {
     /// Returns an error if the line is not a command.
     pub fn parse(line: &str, nodes: u8) -> Result<Option<Self>, SyntaxError> {
         match line.trim_start().split_once(char::is_whitespace) {
-            Some((verb, rest)) if CommandSpec::find(verb) == CommandSpec::find("break") => {
+            Some((name, rest)) if CommandSpec::find(name) == CommandSpec::find("break") => {
                 let text = rest.trim_start();
                 let adjust_offset =
                     |error: SyntaxError| SyntaxError { at: line.len() - text.len() + error.at, ..error };
@@ -54,7 +54,8 @@ impl Input {
 }
 
 impl Debugger {
-    /// Like [`Debugger::dispatch`]. Answers omit the [`Debugger::condition_breaks`].
+    /// Like [`Debugger::dispatch`], for any input. The response does not list the
+    /// [`Debugger::condition_breaks`].
     pub fn execute(&mut self, input: &Input) -> Response {
         match input {
             Input::Command(command) => self.dispatch(command),
@@ -76,10 +77,10 @@ impl Debugger {
             return Err(format!("no timeline entry has the ID `{id}`"));
         }
         if self.condition_breaks.iter().all(|breakpoint| breakpoint.condition != *condition) {
-            let moments = self.stops_where_true(condition.clone())?;
-            self.last_number += 1;
-            let (number, condition) = (self.last_number, condition.clone());
-            self.condition_breaks.push(ConditionBreak { number, condition, moments });
+            let hit_stops = self.stops_where_true(condition.clone())?;
+            self.last_breakpoint_number += 1;
+            let (number, condition) = (self.last_breakpoint_number, condition.clone());
+            self.condition_breaks.push(ConditionBreak { number, condition, moments: hit_stops });
         }
         Ok(())
     }

@@ -30,7 +30,7 @@ pub(crate) struct Edit {
 
 impl Debugger {
     /// Applies an action to the cluster right after the current stop.
-    pub(crate) fn action(&mut self, action: &Action, duration: Option<Nanos>) -> Response {
+    pub(crate) fn inject_action(&mut self, action: &Action, duration: Option<Nanos>) -> Response {
         let at = self.current_stop().time + 1;
         self.apply_edit(action.clone(), at, duration, |debugger| {
             let number = debugger.plan.actions().count() as u32;
@@ -73,13 +73,13 @@ impl Debugger {
                 ));
             }
         };
-        let past = stable_records(self.trace_so_far());
+        let records_before = stable_records(self.trace_so_far());
         let trace_len = self.current_stop().noted;
         self.apply_edit(Action::Intercept(selector, interference), sent_at, None, |debugger| {
             let trace = &debugger.stop_index.verdict.trace;
             // The action's own record precedes the message's record and shifts it by one.
             let record_kind = trace.get(position + 1)?.what;
-            if trace.get(..=trace_len).map(stable_records)? != past {
+            if trace.get(..=trace_len).map(stable_records)? != records_before {
                 return None;
             }
             let arrives = |record: &Record| (record.time, record.node) == (now, flight.to);
@@ -101,14 +101,14 @@ impl Debugger {
     fn message_selector(&self, position: usize) -> (MessageFilter, Nanos) {
         let trace = &self.stop_index.verdict.trace;
         let Record { time, node: from, peer: to, term, .. } = trace[position];
-        let kind = |record: &Record| sent_kind(record.what).map(|(kind, _)| kind);
+        let message_kind = |record: &Record| sent_kind(record.what).map(|(message_kind, _)| message_kind);
         let is_similar = |record: &&Record| {
             (record.time, record.node, record.peer, record.term) == (time, from, to, term)
-                && kind(record) == kind(&trace[position])
+                && message_kind(record) == message_kind(&trace[position])
         };
         let nth = trace[..=position].iter().filter(is_similar).count() as u32;
         let selector = MessageFilter {
-            kind: kind(&trace[position]),
+            kind: message_kind(&trace[position]),
             from: from.bit(),
             to: to.bit(),
             term: Some(u64::from(term)).filter(|term| *term > 0),
@@ -132,7 +132,7 @@ impl Debugger {
     /// Returns the edited run as a scenario file, including its first violation, if any.
     pub(crate) fn to_scenario_text(&self) -> String {
         let verdict = &self.stop_index.verdict;
-        let found = verdict.failures().next().map(|finding| recorded_failure(verdict, finding));
+        let failure = verdict.failures().next().map(|finding| recorded_failure(verdict, finding));
         let description = match self.first_edit_step() {
             None => format!("Saved from the debugger: {}, seed {}.", self.plan.name, self.plan.seed),
             Some(step) => {
@@ -142,7 +142,7 @@ impl Debugger {
                 )
             }
         };
-        Scenario::format_plan_with(&self.plan, found.as_ref(), &description, &self.exemptions)
+        Scenario::format_plan_with(&self.plan, failure.as_ref(), &description, &self.exemptions)
     }
 
     /// Adds an action to the plan and reruns it. The callback returns the stop to move to, or `None`
@@ -180,12 +180,12 @@ impl Debugger {
     fn rerun(&mut self) -> Result<(), String> {
         let plan = self.edited_plan();
         let breakpoints: Vec<_> = self.breakpoints.iter().map(|breakpoint| &breakpoint.trap).collect();
-        let (mut recording, log, hits) =
+        let (mut stop_index, log, hits) =
             record(self.runner.as_mut(), plan.clone(), self.stop_early, &breakpoints)
                 .map_err(|error| error.to_string())?;
-        evaluate_single_run(&mut recording.verdict, self.checks_sometimes);
+        evaluate_single_run(&mut stop_index.verdict, self.checks_sometimes);
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
-        (self.plan, self.stop_index, self.log, self.cached_cluster) = (plan, recording, log, None);
+        (self.plan, self.stop_index, self.log, self.cached_cluster) = (plan, stop_index, log, None);
         self.refresh_condition_breaks()
     }
 

@@ -10,10 +10,10 @@
 //!
 //! | subject | module |
 //! |---|---|
-//! | the stops of a run, indexed in one pass | [`stop_index`] |
-//! | the cluster state at one stop | [`still`] |
+//! | the stops of a run, indexed in one pass | [`recording`] |
+//! | the cluster state at one stop | [`paused`] |
 //! | breakpoints | [`breakpoints`], `conditions` |
-//! | the causes of a step, pending requests, in-flight messages | [`cause_chain`] |
+//! | the causes of a step, pending requests, in-flight messages | [`causes`] |
 //! | commands and their parser | [`command`] |
 //! | edits to the run | `edits` |
 
@@ -69,7 +69,7 @@ pub struct Debugger {
     breakpoints: Vec<NumberedBreakpoint>,
     condition_breaks: Vec<ConditionBreak>,
     /// The number given to the most recently added breakpoint. Numbers are never reused.
-    last_number: u32,
+    last_breakpoint_number: u32,
     /// The most recently shown stop and its cluster state, cached to avoid a rerun.
     cached_cluster: Option<(usize, PausedCluster)>,
 }
@@ -174,7 +174,7 @@ impl Debugger {
             cursor: 0,
             breakpoints: Vec::new(),
             condition_breaks: Vec::new(),
-            last_number: 0,
+            last_breakpoint_number: 0,
             cached_cluster: None,
         })
     }
@@ -250,11 +250,11 @@ impl Debugger {
             Command::Trace(count) => Response::Trace(*count),
             Command::Why => self.explain(),
             Command::Cause => Response::Causes(cause_chain(self.trace_so_far(), self.current_step())),
-            Command::Act(action, duration) => self.action(action, *duration),
+            Command::Act(action, duration) => self.inject_action(action, *duration),
             Command::Message(edit, number) => self.edit_message(*edit, *number),
             Command::Undo => self.undo(),
             Command::Save(file) => Response::Save(file.clone(), self.to_scenario_text()),
-            Command::Help(verb) => Response::Help(*verb),
+            Command::Help(spec) => Response::Help(*spec),
             Command::Quit => Response::Quit,
         }
     }
@@ -300,17 +300,17 @@ impl Debugger {
     }
 
     /// The stops at which `continue` halts: breakpoint hits and violations.
-    fn stops(&self) -> impl Iterator<Item = usize> {
+    fn halting_stops(&self) -> impl Iterator<Item = usize> {
         let hits = self.hits().map(|(_, stop)| stop);
         hits.chain(self.stop_index.findings().map(|(stop, _)| stop))
     }
 
     fn next_stop(&self) -> usize {
-        self.stops().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_index.last())
+        self.halting_stops().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_index.last())
     }
 
     fn previous_stop(&self) -> usize {
-        self.stops().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
+        self.halting_stops().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
     }
 
     fn jump_to(&mut self, target: GotoTarget) -> Response {
@@ -342,9 +342,13 @@ impl Debugger {
         }
         match record(self.runner.as_mut(), self.plan.clone(), self.stop_early, &[breakpoint]) {
             Ok((_, _, mut hits)) => {
-                self.last_number += 1;
+                self.last_breakpoint_number += 1;
                 let hits = hits.pop().unwrap_or_default();
-                let entry = NumberedBreakpoint { number: self.last_number, trap: breakpoint.clone(), hits };
+                let entry = NumberedBreakpoint {
+                    number: self.last_breakpoint_number,
+                    trap: breakpoint.clone(),
+                    hits,
+                };
                 self.breakpoints.push(entry.clone());
                 Response::Breaks(vec![entry])
             }
@@ -353,10 +357,10 @@ impl Debugger {
     }
 
     fn delete(&mut self, number: Option<u32>) -> Response {
-        let before = self.breakpoints.len() + self.condition_breaks.len();
+        let count_before = self.breakpoints.len() + self.condition_breaks.len();
         self.breakpoints.retain(|entry| number.is_some_and(|number| entry.number != number));
         self.condition_breaks.retain(|entry| number.is_some_and(|number| entry.number != number));
-        match before - self.breakpoints.len() - self.condition_breaks.len() {
+        match count_before - self.breakpoints.len() - self.condition_breaks.len() {
             0 => Response::Cannot("no such breakpoint; see `breaks`".to_owned()),
             deleted => Response::Deleted(deleted),
         }
@@ -374,8 +378,8 @@ impl Debugger {
     }
 
     fn in_flight(&mut self) -> Result<Vec<InFlightMessage>, String> {
-        let flights = self.paused_cluster()?.flights.clone();
-        Ok(in_flight_messages(self.trace_so_far(), &flights))
+        let in_flight = self.paused_cluster()?.flights.clone();
+        Ok(in_flight_messages(self.trace_so_far(), &in_flight))
     }
 
     /// Explains the whole run, regardless of the cursor.
@@ -405,10 +409,10 @@ impl Debugger {
                 &run_settings,
                 None,
                 captured,
-                move |(count, cluster), findings_here| {
+                move |(count, cluster), state| {
                     *count += 1;
                     if *count == state_number {
-                        *cluster = Some(PausedCluster::capture(findings_here));
+                        *cluster = Some(PausedCluster::capture(state));
                     }
                     // The runner may report further states at the same instant before it stops.
                     if *count < state_number { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }

@@ -65,7 +65,7 @@ impl PausedCluster {
 
 impl PausedNode {
     fn capture(cluster: &dyn ClusterState, node: NodeId) -> Self {
-        let (look, server, stored) = (cluster.look(node), cluster.server(node), cluster.stored(node));
+        let (observation, process, stored) = (cluster.look(node), cluster.server(node), cluster.stored(node));
         let peers = || node_ids(cluster).filter(|peer| *peer != node);
         let entries = || (1..).map_while(|index| cluster.entry(node, index)).collect();
         let on_disk: Vec<Entry> = (1..).map_while(|index| cluster.stored_entry(node, index)).collect();
@@ -73,11 +73,11 @@ impl PausedNode {
         let cut_off = peers().filter(|peer| !cluster.reaches(node, *peer));
         Self {
             node,
-            look,
-            server,
-            log: if server.up { entries() } else { on_disk.clone() },
+            look: observation,
+            server: process,
+            log: if process.up { entries() } else { on_disk.clone() },
             hard_state: stored.hard_state,
-            covered: if server.up { cluster.covered(node) } else { stored.covered },
+            covered: if process.up { cluster.covered(node) } else { stored.covered },
             stored: on_disk,
             covered_on_disk: stored.covered,
             unsynced: stored.unsynced,

@@ -64,8 +64,8 @@ pub(crate) fn record(
         Some(&log),
         collected,
         |(states, trackers), cluster| {
-            let (step, time, noted) = (cluster.step(), cluster.time(), cluster.noted());
-            states.push(Stop { step, time, noted, state_number: states.len() + 1 });
+            let (step, time, trace_len) = (cluster.step(), cluster.time(), cluster.noted());
+            states.push(Stop { step, time, noted: trace_len, state_number: states.len() + 1 });
             trackers.iter_mut().for_each(|tracker| tracker.observe(cluster, states.len()));
             ControlFlow::Continue(())
         },
@@ -133,10 +133,10 @@ fn to_stops(states: &[Stop], verdict: &Verdict) -> Vec<Stop> {
             None => stops.push(*state),
         }
     }
-    let noted = verdict.trace.len();
-    if stops.last().is_none_or(|last| last.noted < noted) {
+    let trace_len = verdict.trace.len();
+    if stops.last().is_none_or(|last| last.noted < trace_len) {
         let (step, time) = (verdict.steps, verdict.time);
-        stops.push(Stop { step, time, noted, state_number: states.len() });
+        stops.push(Stop { step, time, noted: trace_len, state_number: states.len() });
     }
     stops
 }

@@ -83,11 +83,10 @@ impl Tree {
     /// The peak memory use while `additional` states are added. A full table is copied into one of twice its
     /// size, so both exist at once.
     pub(super) fn peak_bytes(&self, additional: usize) -> usize {
-        let table_bytes =
-            |table_bytes: &Table<()>| match table_bytes.len() + additional > table_bytes.capacity() {
-                true => 3 * table_bytes.capacity().max(additional) * TABLE_ENTRY_BYTES,
-                false => table_bytes.capacity() * TABLE_ENTRY_BYTES,
-            };
+        let table_bytes = |table: &Table<()>| match table.len() + additional > table.capacity() {
+            true => 3 * table.capacity().max(additional) * TABLE_ENTRY_BYTES,
+            false => table.capacity() * TABLE_ENTRY_BYTES,
+        };
         let branches: usize = self.levels.iter().map(Vec::capacity).sum();
         table_bytes(&self.seen) + table_bytes(&self.checked) + (branches + additional) * size_of::<Branch>()
     }

@@ -48,13 +48,13 @@ pub(super) fn search_breadth_first(
             checkpoint: resume_from,
         };
         let result = bfs.visit_all_levels(on_progress);
-        let BreadthFirstSearch { workers, explored: visited, checkpoint, .. } = bfs;
+        let BreadthFirstSearch { workers, explored, checkpoint, .. } = bfs;
         drop(workers);
         for thread in threads {
             thread.join().unwrap_or_else(|panic| resume_unwind(panic))?;
         }
         result?;
-        Ok((visited, checkpoint))
+        Ok((explored, checkpoint))
     })
 }
 
@@ -130,7 +130,7 @@ impl BreadthFirstSearch<'_> {
     fn visit_all_levels(&mut self, on_progress: ProgressCallback<'_>) -> Result<(), Unsupported> {
         loop {
             let level = self.checkpoint.tree.levels.len();
-            let violations = self.level(level, on_progress)?;
+            let violations = self.visit_level(level, on_progress)?;
             if !violations.is_empty() {
                 self.explored.end = EndReason::Violated;
                 self.explored.violations =
@@ -144,15 +144,15 @@ impl BreadthFirstSearch<'_> {
                 self.explored.end = EndReason::Longest;
                 return Ok(());
             }
-            let next = std::mem::take(&mut self.checkpoint.next_level);
-            self.explored.levels.push(next.len() as u64);
+            let next_level = std::mem::take(&mut self.checkpoint.next_level);
+            self.explored.levels.push(next_level.len() as u64);
             (self.explored.visited, self.checkpoint.visited) = (0, 0);
-            tree_mut(&mut self.checkpoint.tree).levels.push(next);
+            tree_mut(&mut self.checkpoint.tree).levels.push(next_level);
         }
     }
 
     /// Visits the rest of a level. Returns the states that violate a property.
-    fn level(
+    fn visit_level(
         &mut self,
         level: usize,
         on_progress: ProgressCallback<'_>,

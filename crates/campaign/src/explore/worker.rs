@@ -139,15 +139,15 @@ fn expand_chunk(
         explorer.go(shared_prefix, &choices);
         std::mem::swap(current_path, &mut path);
         let check_key = explorer.judged_by();
-        let is_expected = tree.contains(explorer.fingerprint());
-        if !is_expected || !tree.is_checked(check_key) && !checked.contains_key(&check_key) {
+        let is_discovered = tree.contains(explorer.fingerprint());
+        if !is_discovered || !tree.is_checked(check_key) && !checked.contains_key(&check_key) {
             let finding = explorer.judge()?;
             chunk.reached.merge(explorer.reached().unwrap_or_default());
             if let Some(finding) = finding {
                 chunk.violations.push((index, finding));
                 continue;
             }
-            if !is_expected {
+            if !is_discovered {
                 let message = "replaying the same events led to a different cluster state: the system \
                            has changed, is not deterministic, or has fingerprints that omit some state";
                 return Err(Unsupported(message.to_owned()));

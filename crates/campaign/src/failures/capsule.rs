@@ -29,19 +29,19 @@ pub fn capsule(
     finding: &Finding,
     schema: Option<&str>,
 ) -> String {
-    let found = recorded_failure(verdict, finding);
-    if found.is_unmet_expectation() {
+    let recorded = recorded_failure(verdict, finding);
+    if recorded.is_unmet_expectation() {
         return add_schema(
             Scenario::format_plan_with(
                 &single_run(plan),
-                Some(&found),
+                Some(&recorded),
                 batch.scenario.about(),
                 batch.scenario.exemptions(),
             ),
             schema,
         );
     }
-    replace_schema(batch.scenario.resolved_text(plan, Some(&found)), schema)
+    replace_schema(batch.scenario.resolved_text(plan, Some(&recorded)), schema)
 }
 
 /// The plan with a fixed seed, without the expectations that apply to many seeds together.
@@ -128,29 +128,30 @@ fn shrunk_capsule_text(
     minimality_note: &str,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    let found = RecordedFailure {
+    let recorded = RecordedFailure {
         shrunk_from: Some(origin.clone()),
         ..rerun_for_failure(plan, property, runner, exemptions)?
     };
-    let size = match found.step {
+    let size_text = match recorded.step {
         step if property == Property::Progress => format!("a run that stalls at step {step}"),
         // The shrinker accepts more steps in return for fewer faults or less randomness.
         step if step > origin.steps => format!("a simpler run of {step} steps"),
         step => format!("{step} of its {} steps", origin.steps),
     };
     let description = format!(
-        "Violates {}. Shrunk from seed {} of `{}` to {size}.{minimality_note}",
+        "Violates {}. Shrunk from seed {} of `{}` to {size_text}.{minimality_note}",
         property.name(),
         origin.seed,
         origin.scenario
     );
-    let text = add_schema(Scenario::format_plan_with(plan, Some(&found), &description, exemptions), schema);
-    // Shrinking can leave the limits of the scenario format, as with a run of less than 1 ms.
+    let text =
+        add_schema(Scenario::format_plan_with(plan, Some(&recorded), &description, exemptions), schema);
+    // A shrunk plan can fall outside the limits of the scenario format, such as a run shorter than 1 ms.
     Scenario::parse("capsule", &text).is_ok().then_some(text)
 }
 
-/// Returns the text of a capsule for a schedule that an exploration has found, and the number of steps up to the violation.
-/// `None` if a run of the schedule does not violate the property.
+/// Returns the capsule text for a schedule that an exploration found, and the number of steps up to
+/// the violation. Returns `None` if a run of the schedule does not violate the property.
 #[must_use]
 pub fn explored_capsule(
     plan: &Plan,
@@ -170,8 +171,8 @@ pub fn explored_capsule_with(
     description: &str,
     exemptions: &Exemptions,
 ) -> Option<(String, u64)> {
-    let found = rerun_for_failure(plan, property, runner, exemptions)?;
-    Some((Scenario::format_plan_with(plan, Some(&found), description, exemptions), found.step))
+    let recorded = rerun_for_failure(plan, property, runner, exemptions)?;
+    Some((Scenario::format_plan_with(plan, Some(&recorded), description, exemptions), recorded.step))
 }
 
 /// Reruns a plan and returns its violation of this property, if any.
@@ -231,9 +232,9 @@ pub fn fact_texts(finding: &Finding) -> Vec<String> {
 fn replace_schema(text: String, schema: Option<&str>) -> String {
     const SCHEMA_PREFIX: &str = "  \"$schema\": ";
     let Some(schema) = schema else { return text };
-    let rewrite_line = |rewrite_line: &str| match rewrite_line.starts_with(SCHEMA_PREFIX) {
+    let line = |line: &str| match line.starts_with(SCHEMA_PREFIX) {
         true => format!("{SCHEMA_PREFIX}\"{}\",\n", schema.replace('\\', "\\\\").replace('"', "\\\"")),
-        false => format!("{rewrite_line}\n"),
+        false => format!("{line}\n"),
     };
-    text.lines().map(rewrite_line).collect()
+    text.lines().map(line).collect()
 }

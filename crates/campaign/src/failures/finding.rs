@@ -29,10 +29,10 @@ pub(crate) fn unmet_expectation(verdict: &Verdict) -> Option<&ExpectationResult>
 
 /// The finding of this run that corresponds to the failure that a capsule records.
 #[must_use]
-pub fn matching_finding<'a>(verdict: &'a Verdict, found: &RecordedFailure) -> Option<Cow<'a, Finding>> {
-    match found.is_unmet_expectation() {
+pub fn matching_finding<'a>(verdict: &'a Verdict, recorded: &RecordedFailure) -> Option<Cow<'a, Finding>> {
+    match recorded.is_unmet_expectation() {
         true => expectation_finding(verdict).map(Cow::Owned),
-        false => verdict.failure_of(found.property).map(Cow::Borrowed),
+        false => verdict.failure_of(recorded.property).map(Cow::Borrowed),
     }
 }
 

@@ -213,8 +213,8 @@ mod tests {
             for (seed, step) in (0..members.len()).map(|n| members[(n + rotation) % members.len()]) {
                 groups.add(group(1, seed, step));
             }
-            let [only] = &groups.iter().collect::<Vec<_>>()[..] else { panic!("one kind") };
-            assert_eq!((only.runs, only.seed, only.step), (4, 3, 20));
+            let [only_group] = &groups.iter().collect::<Vec<_>>()[..] else { panic!("one kind") };
+            assert_eq!((only_group.runs, only_group.seed, only_group.step), (4, 3, 20));
             assert_eq!(groups.placement(&group(1, 3, 20)), Placement::Counted);
             assert_eq!(groups.placement(&group(1, 2, 20)), Placement::Smallest);
         }

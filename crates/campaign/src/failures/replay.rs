@@ -71,12 +71,12 @@ fn replay_once(
     // Steps are counted from 1. A violation before the first step is recorded as step 1.
     let step_of = |finding: &Finding| u64::from(finding.at.step.max(1));
     // Only the first violation of an invariant is kept, and a newer check may find one sooner in the same run.
-    let repeats = verdict
+    let is_repeated = verdict
         .early
         .iter()
         .any(|violation| violation.finding.property == recorded.property && violation.count > 1);
     let same_finding = matching_finding(&verdict, recorded).is_some_and(|finding| {
-        step_of(&finding) == recorded.step || same_digest && repeats && step_of(&finding) < recorded.step
+        step_of(&finding) == recorded.step || same_digest && is_repeated && step_of(&finding) < recorded.step
     });
     let divergence = ladder.and_then(|ladder| ladder.find_divergence(&verdict.ladder, same_digest));
     Ok(Replay {

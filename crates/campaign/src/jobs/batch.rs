@@ -74,11 +74,11 @@ impl Batch<'_> {
             return Some(Unsupported(reason));
         }
         let mut runner = (self.runner)();
-        let mut choices = self.scenario.system_configs();
+        let mut configs = self.scenario.system_configs();
         if self.overrides.system.as_ref().is_some_and(|name| *name != base_plan.system.name) {
-            choices.truncate(1);
+            configs.truncate(1);
         }
-        choices.into_iter().find_map(|system| {
+        configs.into_iter().find_map(|system| {
             let mut plan = Plan { system, ..base_plan.clone() };
             self.overrides.apply(&mut plan);
             runner.refusal(&plan)

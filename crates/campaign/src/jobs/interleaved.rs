@@ -78,8 +78,8 @@ impl<K, T: 'static> Interleaved<K, T> {
         session.start(index, Box::new(task));
     }
 
-    /// Continues until a run ends, and returns its key and its result. Returns `None` if none is in progress.
-    /// After an error, there is no room for further runs.
+    /// Drives the runs until one ends, and returns its key and result. Returns `None` if none is in
+    /// progress. After an error, no further run can be started.
     pub(crate) fn wait(&mut self) -> Option<Result<(K, T), AbortedRuns<K, T>>> {
         self.any_running()?;
         let results = match self.session.as_mut()?.wait() {
@@ -87,8 +87,8 @@ impl<K, T: 'static> Interleaved<K, T> {
                 let slot = &mut self.slots[index];
                 return slot.key.take().zip(slot.cell.result.take()).map(Ok);
             }
-            Err(Failure::Broke(culprit)) => {
-                self.slots.swap(0, culprit);
+            Err(Failure::Broke(failed_slot)) => {
+                self.slots.swap(0, failed_slot);
                 self.slots.iter().filter_map(|slot| slot.cell.result.take()).collect()
             }
             Err(Failure::TimedOut | _) => Vec::new(),

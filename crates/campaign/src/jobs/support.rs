@@ -31,7 +31,7 @@ pub fn unsupported_parts(scenario: &Scenario, make_runner: RunnerFactory) -> Vec
         if changed.as_ref().is_some_and(|changed| unsupported.iter().any(|(part, _)| part == changed)) {
             continue;
         }
-        let config = without(config, unsupported.iter().map(|(part, _)| part));
+        let config = without_parts(config, unsupported.iter().map(|(part, _)| part));
         let Some(reason) = probe.rejection_reason(&config) else { continue };
         let Some(parts) =
             changed.map(|changed| vec![changed]).or_else(|| probe.minimal_unsupported_set(&config))
@@ -40,7 +40,7 @@ pub fn unsupported_parts(scenario: &Scenario, make_runner: RunnerFactory) -> Vec
             return unsupported;
         };
         for part in &parts {
-            let with_only_part = without(&config, parts.iter().filter(|other| *other != part));
+            let with_only_part = without_parts(&config, parts.iter().filter(|other| *other != part));
             unsupported.extend(probe.rejection_reason(&with_only_part).map(|reason| (part.clone(), reason)));
         }
     }
@@ -66,15 +66,14 @@ impl SupportProbe {
         masks.sort_by_key(|mask| mask.count_ones());
         let parts_in = |mask: u32| parts.iter().enumerate().filter(move |(n, _)| mask & 1 << n != 0);
         let mask = masks.into_iter().find(|mask| {
-            let reduced = without(config, parts_in(*mask).map(|(_, part)| part));
+            let reduced = without_parts(config, parts_in(*mask).map(|(_, part)| part));
             self.rejection_reason(&reduced).is_none()
         });
         mask.map(|mask| parts_in(mask).map(|(_, part)| part.clone()).collect())
     }
 }
 
-/// Returns the configuration without these parts.
-fn without<'a>(config: &SystemConfig, parts: impl Iterator<Item = &'a ConfigPart>) -> SystemConfig {
+fn without_parts<'a>(config: &SystemConfig, parts: impl Iterator<Item = &'a ConfigPart>) -> SystemConfig {
     let mut reduced = config.clone();
     parts.for_each(|part| part.remove_from(&mut reduced));
     reduced

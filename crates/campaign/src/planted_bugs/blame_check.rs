@@ -147,8 +147,8 @@ pub fn check_blame(
     let false_accusations = false_accusations.into_iter().cloned().collect();
     let names_deciding_step = verdict.failures().next().is_some_and(|finding| {
         let steps: Vec<u32> = bug_steps.iter().map(|(step, _)| *step).collect();
-        let until = Some(finding.property).filter(|property| property.class() == Class::Early);
-        let settings = Settings { until, ..untraced };
+        let stop_on = Some(finding.property).filter(|property| property.class() == Class::Early);
+        let settings = Settings { until: stop_on, ..untraced };
         let mut reproduces = |limits| {
             let run = runner.run(with_bug_fixed(plan, fix_options, limits), &settings);
             run.is_ok_and(|run| run.failures().any(|other| is_same_failure(other, finding)))
@@ -180,9 +180,10 @@ fn is_same_failure(finding: &Finding, other: &Finding) -> bool {
     finding.property == other.property && texts(finding) == texts(other)
 }
 
-/// Returns true if a blamed step caused the failure. A step does so if the buggy steps up to it
-/// reproduce the failure and those before it do not; if fixing only this step removes the failure;
-/// or if it meets the first condition once the first such step is fixed.
+/// Returns true if a blamed step caused the failure. Any one of these suffices:
+/// - it is the first step at which the buggy steps so far are enough to reproduce the failure;
+/// - disabling the bug for this step alone removes the failure;
+/// - it becomes that first step once the bug is disabled for the original one.
 fn blames_deciding_step(
     blamed: &[u32],
     bug_steps: &[u32],

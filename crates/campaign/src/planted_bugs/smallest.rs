@@ -62,11 +62,11 @@ fn lowest_failing_seed(results: &DetectionResults, seeds: u64) -> Option<(u64, P
     selectors.into_iter().find_map(first_failure)
 }
 
-/// Searches for the lowest stalling seed in the campaign of `seeds` seeds that ends at `last`. A
+/// Searches for the lowest stalling seed in the campaign of `seeds` seeds that ends at `last_seed`. A
 /// campaign that is evaluated as a whole does not record which run stalled.
-fn first_to_stall(batch: &Batch<'_>, last: u64, seeds: u64) -> Option<u64> {
+fn first_to_stall(batch: &Batch<'_>, last_seed: u64, seeds: u64) -> Option<u64> {
     let mut runner = (batch.runner)();
-    (last - (last - 1) % seeds..=last).find(|seed| {
+    (last_seed - (last_seed - 1) % seeds..=last_seed).find(|seed| {
         let run = runner.run(batch.plan(*seed), &Settings::default());
         run.is_ok_and(|run| run.stalled.is_some())
     })

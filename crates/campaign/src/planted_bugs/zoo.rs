@@ -338,11 +338,14 @@ mod tests {
     #[test]
     fn first_detection_is_earliest_and_safety_wins_ties() {
         let detection = |seeds, what: &str| Some(Detection { seeds, what: what.to_owned() });
-        let first = |early, outcome| {
-            CampaignResult { early, outcome, runs: 9 }.first().map(|found| found.what.clone())
+        let first_detected = |early, outcome| {
+            CampaignResult { early, outcome, runs: 9 }.first().map(|detection| detection.what.clone())
         };
-        assert_eq!(first(detection(2, "early"), detection(5, "outcome")).as_deref(), Some("early"));
-        assert_eq!(first(detection(5, "early"), detection(5, "outcome")).as_deref(), Some("outcome"));
-        assert_eq!(first(None, None), None);
+        assert_eq!(first_detected(detection(2, "early"), detection(5, "outcome")).as_deref(), Some("early"));
+        assert_eq!(
+            first_detected(detection(5, "early"), detection(5, "outcome")).as_deref(),
+            Some("outcome")
+        );
+        assert_eq!(first_detected(None, None), None);
     }
 }

@@ -1,8 +1,8 @@
 //! The trace of a run with an index: finds the records of a step, the event that began it, and where a message was sent
 //! and received.
 //!
-//! The records of one step need not be next to each other, because a node may wait for its disk while other nodes go
-//! on.
+//! The records of one step need not be adjacent, because other nodes keep running while a node waits
+//! for its disk.
 
 use crate::causes::steps;
 use std::collections::{BTreeMap, VecDeque};
@@ -43,7 +43,7 @@ impl IndexedTrace {
         Self { records, by_step }
     }
 
-    /// Every record, in the order in which things happened.
+    /// Every record, in chronological order.
     #[must_use]
     pub fn records(&self) -> &[Record] {
         &self.records
@@ -195,15 +195,15 @@ mod tests {
 
     #[test]
     fn indexed_trace_links_sends_to_arrivals_including_duplicates() {
-        let vote = Kind::RequestVote;
+        let request_vote = Kind::RequestVote;
         let trace = IndexedTrace::new(vec![
             record(1, 0, 0, 0, RecordKind::ElectionTimeout),
-            record(1, 1, 0, 1, RecordKind::Sent(vote)),
-            record(1, 1, 0, 2, RecordKind::Lost(vote)),
+            record(1, 1, 0, 1, RecordKind::Sent(request_vote)),
+            record(1, 1, 0, 2, RecordKind::Lost(request_vote)),
             record(2, 0, 1, 1, RecordKind::Interval),
-            record(3, 1, 1, 0, RecordKind::Received(vote)),
+            record(3, 1, 1, 0, RecordKind::Received(request_vote)),
             record(1, 0, 0, 0, RecordKind::Crashed),
-            record(4, 1, 1, 0, RecordKind::Received(vote)),
+            record(4, 1, 1, 0, RecordKind::Received(request_vote)),
         ]);
         assert_eq!((trace.send_pos(4), trace.send_pos(6), trace.send_pos(3)), (Some(1), Some(1), None));
         let paths: Vec<_> = trace.message_paths().iter().map(|path| (path.sent, path.arrived)).collect();

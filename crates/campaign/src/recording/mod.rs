@@ -7,8 +7,8 @@
 //!
 //! | subject | module |
 //! |---|---|
-//! | one node: its state and its logs over time | [`history`] |
-//! | the trace, indexed by step, and the path of each message | [`trace`] |
+//! | one node: its state and its logs over time | [`node_history`] |
+//! | the trace, indexed by step, and the path of each message | [`indexed_trace`] |
 //! | the observer that records the run | `recorder` |
 //! | the details for which a failing run is recorded again | `second_pass` |
 
@@ -265,14 +265,14 @@ impl Recording {
     }
 
     /// When a leader last changed its matchIndex for a peer, and the new value. `None` if it reports none.
-    pub(crate) fn last_match(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
+    pub(crate) fn last_match_index(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
         self.match_indexes[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
     }
 
     /// A node's clock reading in one of its steps. `None` unless it began that step as leader.
     pub(crate) fn leader_clock(&self, node: NodeId, step: u32) -> Option<Nanos> {
-        let clock = &self.leader_clocks[node.slot()];
-        clock.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| clock[i].1)
+        let readings = &self.leader_clocks[node.slot()];
+        readings.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| readings[i].1)
     }
 
     /// The changes to a node's inbox length, up to a moment.
@@ -293,8 +293,8 @@ impl Recording {
     #[must_use]
     pub fn timers(&self, node: NodeId, moment: Moment) -> Timers {
         let timers = &self.timers[node.slot()];
-        let until = timers.partition_point(|(from, _)| *from <= moment);
-        until.checked_sub(1).map_or_else(Timers::default, |i| timers[i].1)
+        let end = timers.partition_point(|(from, _)| *from <= moment);
+        end.checked_sub(1).map_or_else(Timers::default, |i| timers[i].1)
     }
 
     /// The minimum election timeout.
@@ -347,9 +347,9 @@ impl Recording {
     pub fn step_end(&self, step: u32, node: NodeId) -> Moment {
         let i =
             self.step_ends.partition_point(|(end_step, end_node, _)| (*end_step, *end_node) < (step, node));
-        let found =
+        let step_end =
             self.step_ends.get(i).filter(|(end_step, end_node, _)| (*end_step, *end_node) == (step, node));
-        found.map(|(.., moment)| *moment).unwrap_or_else(|| {
+        step_end.map(|(.., moment)| *moment).unwrap_or_else(|| {
             let pos = self.trace.step_records(step).map(|(pos, _)| pos).next();
             pos.map_or(0, |pos| self.moment_after(pos))
         })

@@ -30,7 +30,7 @@ pub struct NodeState {
     pub up: bool,
     /// The incarnation: how many times the process has started.
     pub life: u32,
-    /// Its role.
+    /// The node's Raft role.
     pub role: Role,
     /// The current term.
     pub term: Term,
@@ -40,11 +40,11 @@ pub struct NodeState {
     pub last_applied: Index,
     /// The index of the last entry in memory.
     pub last_index: Index,
-    /// The last index that a snapshot covers: of the log in memory, or of the log on the disk while the node is down.
+    /// The last index that a snapshot covers. While the node is down, this refers to the snapshot on disk.
     pub covered: Index,
-    /// The term on the disk.
+    /// The durable currentTerm.
     pub stored_term: Term,
-    /// The vote on the disk.
+    /// The durable votedFor.
     pub stored_vote: Option<NodeId>,
     /// The configuration that the node uses.
     pub members: Membership,
@@ -92,22 +92,22 @@ impl NodeHistory {
     /// The state of the node at a moment.
     #[must_use]
     pub fn state(&self, moment: Moment) -> NodeState {
-        let until = self.frames.partition_point(|(from, _)| *from <= moment);
-        until.checked_sub(1).map_or_else(NodeState::default, |i| self.frames[i].1)
+        let end = self.frames.partition_point(|(from, _)| *from <= moment);
+        end.checked_sub(1).map_or_else(NodeState::default, |i| self.frames[i].1)
     }
 
     /// The first moment at or after `since` at which the node's state satisfies the predicate, if any.
     pub fn first_where(&self, since: Moment, predicate: impl Fn(&NodeState) -> bool) -> Option<Moment> {
         let i = self.frames.partition_point(|(from, _)| *from <= since).saturating_sub(1);
-        let found = self.frames.get(i..)?.iter().find(|(_, state)| predicate(state));
-        found.map(|(from, _)| (*from).max(since))
+        let frame = self.frames.get(i..)?.iter().find(|(_, state)| predicate(state));
+        frame.map(|(from, _)| (*from).max(since))
     }
 
     /// The start of the uninterrupted period up to `moment` in which the state satisfied the predicate.
     /// `None` if the state at `moment` does not satisfy it.
     pub fn true_since(&self, moment: Moment, predicate: impl Fn(&NodeState) -> bool) -> Option<Moment> {
-        let until = self.frames.partition_point(|(from, _)| *from <= moment);
-        let matching = self.frames[..until].iter().rev().take_while(|(_, state)| predicate(state));
+        let end = self.frames.partition_point(|(from, _)| *from <= moment);
+        let matching = self.frames[..end].iter().rev().take_while(|(_, state)| predicate(state));
         matching.last().map(|(from, _)| *from)
     }
 }
@@ -123,9 +123,9 @@ impl LogHistory {
     /// The whole log at a moment, from index 1.
     #[must_use]
     pub fn entries_at(&self, moment: Moment) -> Vec<Entry> {
-        let until = self.changes.partition_point(|change| change.moment <= moment);
+        let end = self.changes.partition_point(|change| change.moment <= moment);
         let mut entries = Vec::new();
-        for change in &self.changes[..until] {
+        for change in &self.changes[..end] {
             entries.truncate(change.from as usize - 1);
             entries.extend_from_slice(&change.entries);
         }
@@ -135,18 +135,18 @@ impl LogHistory {
     /// The last change, up to a moment, that wrote or removed the entry at an index. `None` if there is none.
     #[must_use]
     pub fn last_change(&self, index: Index, moment: Moment) -> Option<&LogChange> {
-        let until = self.changes.partition_point(|change| change.moment <= moment);
-        self.changes[..until].iter().rev().find(|change| change.from <= index)
+        let end = self.changes.partition_point(|change| change.moment <= moment);
+        self.changes[..end].iter().rev().find(|change| change.from <= index)
     }
 
     /// The first moment after `after` at which the log no longer holds `entry` at an index. `None` if the log keeps it.
     #[must_use]
     pub fn lost_at(&self, index: Index, entry: Entry, after: Moment) -> Option<Moment> {
-        let since = self.changes.partition_point(|change| change.moment <= after);
+        let start = self.changes.partition_point(|change| change.moment <= after);
         let overwrites = |change: &&LogChange| {
             change.from <= index && change.entries.get((index - change.from) as usize) != Some(&entry)
         };
-        self.changes[since..].iter().find(overwrites).map(|change| change.moment)
+        self.changes[start..].iter().find(overwrites).map(|change| change.moment)
     }
 }
 

@@ -117,9 +117,9 @@ struct NodeRecorder {
     step: u32,
     /// Whether the last observed step had ended.
     step_ended: bool,
-    memory: Vec<Entry>,
-    disk: Vec<Entry>,
-    covered_on_disk: Index,
+    memory_log: Vec<Entry>,
+    disk_log: Vec<Entry>,
+    disk_snapshot_index: Index,
     unsynced: usize,
 }
 
@@ -138,45 +138,45 @@ impl Recorder {
     /// Records the cluster state as a new moment.
     pub(super) fn record_moment(&mut self, cluster: &dyn ClusterState) {
         let moment = self.moments.len();
-        let mut ended = None;
-        for (node, tracker) in (0..).map(NodeId).zip(&mut self.nodes) {
-            let covered = tracker.covered_on_disk;
-            if let Some(step) = tracker.record_node(cluster, node, moment) {
-                ended = Some((step, node));
+        let mut ended_step = None;
+        for (node, node_recorder) in (0..).map(NodeId).zip(&mut self.nodes) {
+            let old_snapshot_index = node_recorder.disk_snapshot_index;
+            if let Some(step) = node_recorder.record_node(cluster, node, moment) {
+                ended_step = Some((step, node));
             }
-            if tracker.covered_on_disk != covered {
-                self.snapshots
-                    .insert((node, tracker.covered_on_disk), cluster.snapshot_metadata(node).to_vec());
+            if node_recorder.disk_snapshot_index != old_snapshot_index {
+                self.snapshots.insert(
+                    (node, node_recorder.disk_snapshot_index),
+                    cluster.snapshot_metadata(node).to_vec(),
+                );
             }
         }
         for history in &mut self.conditions {
-            let holds = cluster.satisfies(&history.condition);
-            if holds != history.changes.last().is_some_and(|(_, was_true)| *was_true) {
-                history.changes.push((moment, holds));
+            let is_true = cluster.satisfies(&history.condition);
+            if is_true != history.changes.last().is_some_and(|(_, was_true)| *was_true) {
+                history.changes.push((moment, is_true));
             }
         }
-        self.moments.push(MomentInfo { time: cluster.time(), ended, noted: cluster.noted() });
+        self.moments.push(MomentInfo { time: cluster.time(), ended: ended_step, noted: cluster.noted() });
     }
 
     /// Completes the recording with the trace of its run.
     pub(super) fn into_recording(self, records: Vec<Record>) -> Recording {
         let (moments, mut nodes) = (self.moments, self.nodes);
-        let queue_lengths =
-            nodes.iter_mut().map(|tracker| std::mem::take(&mut tracker.queue_lengths)).collect();
-        let leader_clocks =
-            nodes.iter_mut().map(|tracker| std::mem::take(&mut tracker.leader_clock)).collect();
-        let match_indexes = nodes.iter().map(|tracker| tracker.match_indexes.clone()).collect();
-        let (histories, timers) = nodes.into_iter().map(|tracker| (tracker.history, tracker.timers)).unzip();
+        let queue_lengths = nodes.iter_mut().map(|node| std::mem::take(&mut node.queue_lengths)).collect();
+        let leader_clocks = nodes.iter_mut().map(|node| std::mem::take(&mut node.leader_clock)).collect();
+        let match_indexes = nodes.iter().map(|node| node.match_indexes.clone()).collect();
+        let (histories, timers) = nodes.into_iter().map(|node| (node.history, node.timers)).unzip();
         let trace = IndexedTrace::new(records);
         let ends = (0..).zip(&moments).filter_map(|(moment, info)| {
             let (step, node) = info.ended?;
             Some((step, node, moment))
         });
-        let mut ended: Vec<_> = ends.collect();
-        ended.sort_unstable();
+        let mut step_ends: Vec<_> = ends.collect();
+        step_ends.sort_unstable();
         Recording {
             moments,
-            step_ends: ended,
+            step_ends,
             histories,
             trace,
             timers,
@@ -204,37 +204,37 @@ impl Recorder {
 impl NodeRecorder {
     /// Records one node. Returns the node's step that ended since the previous moment, if any.
     fn record_node(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) -> Option<u32> {
-        let (server, stored) = (cluster.server(node), cluster.stored(node));
-        let restarted = server.life != self.state.life;
-        let went_down = self.state.up && (restarted || !server.up);
-        let step_ended = !server.blocked && server.up;
-        let ended = step_ended && (server.step != self.step || !self.step_ended);
-        if server.step != self.step && self.state.role == Role::Leader {
-            self.leader_clock.push((server.step, server.clock));
+        let (process, stored) = (cluster.server(node), cluster.stored(node));
+        let restarted = process.life != self.state.life;
+        let went_down = self.state.up && (restarted || !process.up);
+        let step_ended = !process.blocked && process.up;
+        let just_ended = step_ended && (process.step != self.step || !self.step_ended);
+        if process.step != self.step && self.state.role == Role::Leader {
+            self.leader_clock.push((process.step, process.clock));
         }
-        (self.step, self.step_ended) = (server.step, step_ended);
-        let timers = Timers { election: server.election, interval: server.interval };
+        (self.step, self.step_ended) = (process.step, step_ended);
+        let timers = Timers { election: process.election, interval: process.interval };
         if self.timers.last().is_none_or(|(_, previous)| *previous != timers) {
             self.timers.push((moment, timers));
         }
-        if self.queue_lengths.last().map_or(0, |(_, length)| *length) != server.inbox {
-            self.queue_lengths.push((moment, server.inbox));
+        if self.queue_lengths.last().map_or(0, |(_, length)| *length) != process.inbox {
+            self.queue_lengths.push((moment, process.inbox));
         }
         let observed = cluster.look(node);
-        let covered = match (server.up, ended) {
+        let snapshot_index = match (process.up, just_ended) {
             (true, true) => cluster.covered(node),
             (true, false) => self.state.covered,
             (false, _) => stored.covered,
         };
         let state = NodeState {
-            up: server.up,
-            life: server.life,
+            up: process.up,
+            life: process.life,
             role: observed.role,
             term: observed.term,
             commit_index: observed.commit_index,
             last_applied: observed.last_applied,
             last_index: observed.last_index,
-            covered,
+            covered: snapshot_index,
             stored_term: stored.hard_state.term,
             stored_vote: stored.hard_state.vote,
             members: cluster.membership(node),
@@ -243,18 +243,23 @@ impl NodeRecorder {
             self.history.frames.push((moment, state));
         }
         let before = std::mem::replace(&mut self.state, state);
-        if ended {
-            self.read_memory(cluster, node, &observed, &before, moment);
-            self.read_matches(cluster, node, moment);
-        } else if !server.up && !self.memory.is_empty() {
-            self.memory.clear();
+        if just_ended {
+            self.record_memory_log(cluster, node, &observed, &before, moment);
+            self.record_match_indexes(cluster, node, moment);
+        } else if !process.up && !self.memory_log.is_empty() {
+            self.memory_log.clear();
             self.history.memory.changes.push(LogChange { moment, from: 1, entries: Vec::new() });
         }
-        self.read_disk(cluster, node, went_down || ended && observed.changed_from.is_some(), moment);
-        ended.then_some(server.step)
+        self.record_disk_log(
+            cluster,
+            node,
+            went_down || just_ended && observed.changed_from.is_some(),
+            moment,
+        );
+        just_ended.then_some(process.step)
     }
 
-    fn read_matches(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) {
+    fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) {
         if self.state.role != Role::Leader {
             return self.match_indexes.clear();
         }
@@ -267,7 +272,7 @@ impl NodeRecorder {
         }
     }
 
-    fn read_memory(
+    fn record_memory_log(
         &mut self,
         cluster: &dyn ClusterState,
         node: NodeId,
@@ -275,7 +280,7 @@ impl NodeRecorder {
         before: &NodeState,
         moment: Moment,
     ) {
-        let (old_len, new_len) = (self.memory.len() as u64, observed.last_index);
+        let (old_len, new_len) = (self.memory_log.len() as u64, observed.last_index);
         let changed_from = observed.changed_from.unwrap_or(u64::MAX).max(1);
         let (restarted, snapshot_changed) =
             (self.state.life != before.life, self.state.covered != before.covered);
@@ -284,36 +289,51 @@ impl NodeRecorder {
         }
         let from = if restarted { 1 } else { changed_from.min(old_len.min(new_len) + 1) };
         let from = if snapshot_changed {
-            first_differing_index(&self.memory, from, |index| cluster.entry(node, index))
+            first_differing_index(&self.memory_log, from, |index| cluster.entry(node, index))
         } else {
             from
         };
         let new_entries: Vec<Entry> =
             (from..=new_len).map_while(|index| cluster.entry(node, index)).collect();
-        replace_suffix(&mut self.memory, from as usize - 1, &new_entries, moment, &mut self.history.memory);
+        replace_suffix(
+            &mut self.memory_log,
+            from as usize - 1,
+            &new_entries,
+            moment,
+            &mut self.history.memory,
+        );
     }
 
-    fn read_disk(&mut self, cluster: &dyn ClusterState, node: NodeId, wrote: bool, moment: Moment) {
-        let DiskContents { covered, log, unsynced, .. } = cluster.stored(node);
-        let same_length = covered.saturating_add(log.len() as Index) == self.disk.len() as Index;
-        let same_end = same_length && (log.is_empty() || log.last() == self.disk.last());
-        let snapshot_changed = std::mem::replace(&mut self.covered_on_disk, covered) != covered;
-        if same_end && !snapshot_changed && unsynced == self.unsynced && !wrote {
+    fn record_disk_log(
+        &mut self,
+        cluster: &dyn ClusterState,
+        node: NodeId,
+        force_read: bool,
+        moment: Moment,
+    ) {
+        let DiskContents { covered: snapshot_index, log, unsynced, .. } = cluster.stored(node);
+        let same_length = snapshot_index.saturating_add(log.len() as Index) == self.disk_log.len() as Index;
+        let same_end = same_length && (log.is_empty() || log.last() == self.disk_log.last());
+        let snapshot_changed =
+            std::mem::replace(&mut self.disk_snapshot_index, snapshot_index) != snapshot_index;
+        if same_end && !snapshot_changed && unsynced == self.unsynced && !force_read {
             return;
         }
         self.unsynced = unsynced;
-        let entry = |index| cluster.stored_entry(node, index);
-        let from = covered.min(self.disk.len() as Index) + 1;
-        let from = if snapshot_changed { first_differing_index(&self.disk, from, entry) } else { from };
-        let new_entries: Vec<Entry> = (from..=covered).map_while(entry).chain(log.iter().copied()).collect();
-        replace_suffix(&mut self.disk, from as usize - 1, &new_entries, moment, &mut self.history.disk);
+        let entry_at = |index| cluster.stored_entry(node, index);
+        let from = snapshot_index.min(self.disk_log.len() as Index) + 1;
+        let from =
+            if snapshot_changed { first_differing_index(&self.disk_log, from, entry_at) } else { from };
+        let new_entries: Vec<Entry> =
+            (from..=snapshot_index).map_while(entry_at).chain(log.iter().copied()).collect();
+        replace_suffix(&mut self.disk_log, from as usize - 1, &new_entries, moment, &mut self.history.disk);
     }
 }
 
-/// Goes back from index `from` while the entries of `log` differ from those of `entry`. Returns the first index that
-/// differs, or `from` if the entry before it is equal.
-fn first_differing_index(log: &[Entry], from: Index, entry: impl Fn(Index) -> Option<Entry>) -> Index {
-    let differs = |index: &Index| entry(*index) != log.get(*index as usize - 1).copied();
+/// Scans backwards from index `from` while the entries of `log` differ from those that the lookup
+/// function returns. Returns the lowest differing index, or `from` if the entry before it is equal.
+fn first_differing_index(log: &[Entry], from: Index, entry_at: impl Fn(Index) -> Option<Entry>) -> Index {
+    let differs = |index: &Index| entry_at(*index) != log.get(*index as usize - 1).copied();
     from - (1..from).rev().take_while(differs).count() as Index
 }
 

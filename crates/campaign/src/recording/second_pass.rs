@@ -23,7 +23,7 @@ pub(super) fn needed_detail(
 ) -> Detail {
     let has_failure = verdict.failures().next().is_some();
     Detail {
-        log: recorded.log || has_failure && may_lose_named_values(recording),
+        log: recorded.log || has_failure && may_have_lost_metadata(recording),
         contents: recorded.contents || has_failure && has_altered_entry(recording),
         conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
     }
@@ -32,7 +32,7 @@ pub(super) fn needed_detail(
 /// The expectations on conditions that the run missed. A missed `sometimes` has no history to record.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other expectations have no condition that was true")]
 fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
-    let basic = plan.expect.iter().filter_map(|expect| match expect {
+    let from_predicates = plan.expect.iter().filter_map(|expect| match expect {
         Expect::Finally(predicate) => Some((Quantifier::Finally, predicate.clone().into())),
         Expect::Never(predicate) => Some((Quantifier::Never, predicate.clone().into())),
         _ => None,
@@ -42,11 +42,12 @@ fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Conditio
         let kind = ExpectationKind::Condition(*quantifier, &text);
         *quantifier != Quantifier::Sometimes && verdict.unmet().any(|unmet| unmet.kind() == kind)
     };
-    basic.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
+    from_predicates.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
 }
 
-/// Returns true if a crash lost a write, and some write held only metadata. Its names are in the log lines.
-fn may_lose_named_values(recording: &Recording) -> bool {
+/// Returns true if a crash lost a write, and some write contained only metadata. Only the log lines
+/// name those values.
+fn may_have_lost_metadata(recording: &Recording) -> bool {
     let events = || recording.trace().records().iter().map(|record| record.event());
     events().any(|event| matches!(event, TraceEvent::Crashed { lost: 1.., .. }))
         && events().any(|event| matches!(event, TraceEvent::Wrote { term: 0, from: None, .. }))

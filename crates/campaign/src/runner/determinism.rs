@@ -31,6 +31,7 @@ pub(crate) fn run_twice(
     runner: &mut dyn Runner,
     fresh_runner: &mut dyn Runner,
 ) -> Result<(Verdict, Option<Difference>), Unsupported> {
+    // Both runs record their intermediate digests, so that a difference can be traced to a step.
     let first = runner.run(plan.clone(), &Settings { ladder: true, ..*settings })?;
     let untraced = Settings { ladder: true, keep: Keep::Nothing, ..*settings };
     let second = fresh_runner.run(plan, &untraced)?;
@@ -64,6 +65,7 @@ fn without_panic_details(mut finding: Finding) -> Finding {
 /// The first step at which two sequences of step digests differ.
 fn first_difference(first: &[StepDigest], second: &[StepDigest]) -> Option<u32> {
     let common = first.iter().zip(second).take_while(|(a, b)| a == b).count();
+    // If one sequence is a prefix of the other, the first extra step is the difference.
     first.get(common).or(second.get(common)).map(|entry| entry.step)
 }
 

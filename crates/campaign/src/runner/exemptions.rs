@@ -59,6 +59,7 @@ impl Occurrences {
 
     fn merge(&mut self, other: &Self) {
         self.runs = self.runs.saturating_add(other.runs);
+        // Keep the lowest seed, so that the example does not depend on the order of the merges.
         self.example = self.example.take().into_iter().chain(other.example.clone()).min();
     }
 }
@@ -69,7 +70,7 @@ impl Occurrences {
 pub struct CauseCounts {
     /// The causes that matched a known failure.
     pub known: BTreeMap<Cause, Occurrences>,
-    /// The first 256 other causes, including those of saved failures.
+    /// The other causes, including those of saved failures. Only the 256 that sort first are kept.
     pub new: BTreeMap<Cause, Occurrences>,
     /// The number of runs that had known failures and no others.
     pub known_runs: u64,
@@ -113,6 +114,7 @@ impl CauseCounts {
     /// Records which legacy stall causes the run's other stall causes replace. A stall cause names its
     /// scenario only if a known-failures entry from an earlier release lists it that way.
     fn record_replacements(&mut self, scenario: &Scenario, causes: &[Cause]) {
+        // Unmet expectations are filed under `progress` too, but are not stalls.
         let is_stall =
             |cause: &&Cause| cause.property() == Property::Progress && !cause.text().starts_with("unmet `");
         let suffix = format!(" in {}", scenario.name());
@@ -125,6 +127,7 @@ impl CauseCounts {
 
     fn truncate(&mut self) {
         while self.new.len() > MAX_NEW_CAUSES {
+            // Evict by sort order, not by age, so that the same causes remain in any order of runs.
             self.new.pop_last();
         }
     }
@@ -144,6 +147,7 @@ impl CauseLog {
     /// Adds the causes of a run, and the reason for a liveness probe that it omitted.
     pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict, causes: Vec<Cause>) {
         let omitted = verdict.omitted_probe();
+        // Most runs have nothing to record, and need not take the lock that all threads share.
         if causes.is_empty() && omitted.is_none() {
             return;
         }
@@ -155,11 +159,12 @@ impl CauseLog {
         if scenario.exemptions().accepts_all() {
             counts.record_replacements(scenario, &causes);
         }
+        // A run that has causes and still passes had only known failures.
         counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);
         for cause in causes {
-            let causes_by_kind =
+            let by_cause =
                 if scenario.exemptions().is_known(&cause) { &mut counts.known } else { &mut counts.new };
-            causes_by_kind.entry(cause).or_default().merge(&occurrence);
+            by_cause.entry(cause).or_default().merge(&occurrence);
         }
         counts.truncate();
     }

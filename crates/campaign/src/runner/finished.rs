@@ -21,7 +21,7 @@ pub(crate) struct FinishedRun {
     pub(crate) result: Result<(Verdict, Option<Difference>), Unsupported>,
     admin_counts: AdminCounts,
     causes: Vec<Cause>,
-    /// The optional checks that got their input.
+    /// The optional checks that the run exercised.
     pub(crate) exercised: Option<Exercised>,
 }
 
@@ -44,11 +44,11 @@ impl FinishedRun {
     }
 
     /// A run that the system refused.
-    pub(crate) fn refused(job: usize, seed: u64, why: Unsupported) -> Self {
+    pub(crate) fn refused(job: usize, seed: u64, reason: Unsupported) -> Self {
         Self {
             job,
             seed,
-            result: Err(why),
+            result: Err(reason),
             admin_counts: AdminCounts::default(),
             causes: Vec::new(),
             exercised: None,

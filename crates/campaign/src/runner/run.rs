@@ -134,6 +134,7 @@ fn run_worker(
         {
             verdict.trace = Vec::new();
         }
+        // A cancelled run has no valid result, and a failed send means that the collector is gone.
         if worker.is_cancelled() || sender.send(run).is_err() {
             return;
         }
@@ -157,6 +158,7 @@ impl Iterator for ResultStream<'_> {
             }
             match self.receiver.recv_timeout(ABORT_POLL_INTERVAL) {
                 Ok(run) => return Some(run),
+                // The timeout only serves to poll `abort` while all runs are still in progress.
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return None,
             }
@@ -185,6 +187,7 @@ fn collect(
         done += 1;
         on_event(RunEvent::Run { done, total, failed });
         remaining[batch] -= 1;
+        // Batches can finish out of order. Each is held back until all earlier ones are reported.
         while remaining.get(reported) == Some(&0) {
             summaries[reported].skip_runs(skipped[reported]);
             explain_failures(&batches[reported], options, &mut summaries[reported]);
@@ -215,6 +218,7 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
         let Ok((rerun, explanation)) = run_and_explain(batch, failure.seed, &options.settings) else {
             continue;
         };
+        // The explanation describes the reported failure only if the rerun is the same run.
         if rerun.digest == failure.digest {
             failure.trace = rerun.trace;
             _ = summary.stories.insert(failure.seed, explanation);

@@ -156,8 +156,10 @@ impl<'a> Trial<'a> {
             return message;
         }
         let seed_args = match (seed, summary.difference) {
+            // Nondeterminism only shows if the seed is run twice.
             (Some(seed), Some(_)) => format!("--seed {seed} --twice"),
             (Some(seed), None) => format!("--seed {seed}"),
+            // No single seed failed, so only the whole range reproduces the failure.
             (None, _) => format!("--seeds {}..{}", batch.seeds.first(), batch.seeds.last()),
         };
         push_line(
@@ -176,6 +178,7 @@ fn read_scenario(scenario: &str) -> io::Result<String> {
     match fs::read(scenario) {
         Ok(bytes) => decode(&bytes).map_err(io::Error::other),
         Err(error) => {
+            // If there is no such built-in scenario either, report the original file error.
             let built_in = BUILT_IN.iter().find(|entry| entry.name == scenario);
             built_in.map(|entry| entry.text.to_owned()).ok_or(error)
         }

@@ -52,7 +52,7 @@ impl<'a> Worker<'a> {
                 FinishedRun::new(job, seed, Ok((verdict, difference)), runner)
             }
             // The runner may still hold the counts of its previous run.
-            Err(why) => FinishedRun::refused(job, seed, why),
+            Err(reason) => FinishedRun::refused(job, seed, reason),
         }
     }
 

@@ -20,8 +20,8 @@ use whitewater_scenario::plan::{
 /// The maximum number of mutations before the search restarts from the best plan.
 const MAX_MUTATIONS: u64 = 6_000;
 
-/// The initial temperature: the cost increase, in steps, that a mutation may be allowed. Half of
-/// the mutations are allowed none, a quarter half of this, an eighth all of it, and so on.
+/// The initial temperature: the scale, in steps, of the cost increase that a mutation may cause.
+/// Half of the mutations may cause none, a quarter half this value, an eighth all of it, and so on.
 const INITIAL_TEMPERATURE: u64 = 24;
 
 /// The number of mutations after which the message selectors are recomputed.
@@ -37,11 +37,15 @@ impl Shrinker<'_> {
         let less_random = self
             .less_random
             .take()
+            // The alternative is obsolete once the best plan has as little randomness.
             .filter(|less_random| randomness_cost(&less_random.plan) < randomness_cost(&self.best.plan));
         let use_less_random = less_random.is_some() && round.is_multiple_of(2);
         self.current = less_random.clone().filter(|_| use_less_random).unwrap_or_else(|| self.best.clone());
-        let length = (max_work / (u64::from(self.current.failure.step) + RUN_OVERHEAD)).min(MAX_MUTATIONS);
-        self.anneal(round * MAX_MUTATIONS..round * MAX_MUTATIONS + length);
+        // A longer run costs more per mutation, so fewer mutations fit into the work limit.
+        let mutation_count =
+            (max_work / (u64::from(self.current.failure.step) + RUN_OVERHEAD)).min(MAX_MUTATIONS);
+        // Each round has its own range of indexes, so that it draws different mutations.
+        self.anneal(round * MAX_MUTATIONS..round * MAX_MUTATIONS + mutation_count);
         if use_less_random {
             self.simplify_structure();
             self.less_random = Some(self.current.clone());
@@ -58,19 +62,21 @@ impl Shrinker<'_> {
     /// reappears. Such faults often only reproduce the original timing, so none can be removed alone.
     pub(super) fn replace_message_faults(&mut self, round: u64) {
         let is_message_fault = |entry: &TimelineEntry| matches!(entry.act, Action::Intercept(..));
-        let faults = self.best.plan.timeline.iter().filter(|entry| is_message_fault(entry)).count();
-        if faults < MIN_MESSAGE_FAULTS || self.target.is_stall() {
+        let fault_count = self.best.plan.timeline.iter().filter(|entry| is_message_fault(entry)).count();
+        if fault_count < MIN_MESSAGE_FAULTS || self.target.is_stall() {
             return;
         }
         self.current = self.best.clone();
         let mut base = with_constant_delays(&self.best.plan, MS, MS / 10, self.best.plan.disk.crash_leaves);
         base.timeline.retain(|entry| !is_message_fault(entry));
+        // Without the original timing, the failure may occur later.
         base.run_for += 50 * MS;
         let (action_kinds, max_cost) = (self.action_kinds.clone(), self.best.cost);
         let key = Key::new(base.seed, Purpose::Scenario, (1 << 32) + 1 + round);
         let mut plans = (0..).map(|n| {
             let mut rng = KeyedRng::new(key.subkey(n));
             let mut plan = mutate(&base, &[], &action_kinds, &mut rng);
+            // Election timers are usually disabled in a scripted plan, so add up to two elections.
             for _ in 0..rng.below(3) {
                 let (due, action) = (
                     Trigger::At(random_time_near_action(&plan, &mut rng)),
@@ -92,13 +98,13 @@ impl Shrinker<'_> {
     }
 
     /// Tries the mutations with these indexes, with a temperature that falls linearly to zero.
-    fn anneal(&mut self, schedule: Range<u64>) {
-        let mut n = schedule.start;
-        while n < schedule.end && !self.is_exhausted() {
+    fn anneal(&mut self, all_indexes: Range<u64>) {
+        let mut n = all_indexes.start;
+        while n < all_indexes.end && !self.is_exhausted() {
             let selectors = self.message_selectors_of_run();
-            let until = (n + SELECTOR_REFRESH_INTERVAL as u64).min(schedule.end);
-            while n < until && !self.is_exhausted() {
-                n += self.try_mutations(n..until, &schedule, &selectors).unwrap_or(until - n);
+            let refresh_at = (n + SELECTOR_REFRESH_INTERVAL as u64).min(all_indexes.end);
+            while n < refresh_at && !self.is_exhausted() {
+                n += self.try_mutations(n..refresh_at, &all_indexes, &selectors).unwrap_or(refresh_at - n);
             }
         }
     }
@@ -107,7 +113,7 @@ impl Shrinker<'_> {
     fn try_mutations(
         &mut self,
         indexes: Range<u64>,
-        schedule: &Range<u64>,
+        all_indexes: &Range<u64>,
         selectors: &[MessageFilter],
     ) -> Option<u64> {
         let Candidate { plan, cost, .. } = self.current.clone();
@@ -118,7 +124,9 @@ impl Shrinker<'_> {
         let key = Key::new(plan.seed, Purpose::Scenario, 1 << 32);
         let mut mutants = indexes.map(|n| {
             let mut rng = KeyedRng::new(key.subkey(n));
-            let temperature = INITIAL_TEMPERATURE * (schedule.end - n) / (schedule.end - schedule.start);
+            let temperature =
+                INITIAL_TEMPERATURE * (all_indexes.end - n) / (all_indexes.end - all_indexes.start);
+            // The number of trailing zeros is geometrically distributed, so large increases are rare.
             let cost_slack = temperature * u64::from(rng.draw().trailing_zeros()) / 2;
             let plan = mutate(&plan, selectors, &action_kinds, &mut rng);
             (Plan { run_for, ..plan }, cost.saturating_add(cost_slack))
@@ -170,6 +178,7 @@ fn mutate(plan: &Plan, selectors: &[MessageFilter], action_kinds: &[Action], rng
     for _ in 0..=rng.below(4) {
         mutate_once(&mut plan, selectors, action_kinds, rng);
     }
+    // Constant delays lower the cost of a random plan, and another seed may fail sooner.
     if randomness_cost(&plan) > 0 && rng.below(4) == 0 {
         let (latency, sync) = (rng.choose(&[1, 5, 20]) * MS, rng.choose(&[1, 10, 50]) * MS / 10);
         plan = with_constant_delays(&plan, latency, sync, rng.choose(&[CrashMode::Nothing, CrashMode::All]));
@@ -184,12 +193,14 @@ fn mutate(plan: &Plan, selectors: &[MessageFilter], action_kinds: &[Action], rng
     if plan.nodes > 1 && plan.chaos.is_empty() && rng.below(12) == 0 {
         plan = without_nodes(&plan, 1 << rng.below(usize::from(plan.nodes)));
     }
+    // Mutations append and move entries, and other passes expect the timeline in time order.
     plan.timeline.sort_by_key(time_of);
     plan
 }
 
 fn mutate_once(plan: &mut Plan, selectors: &[MessageFilter], action_kinds: &[Action], rng: &mut KeyedRng) {
     let length = plan.timeline.len();
+    // An empty timeline can only grow. Other timelines grow occasionally.
     if length == 0 || rng.below(8) == 0 {
         return plan.timeline.push(random_entry(plan, selectors, action_kinds, rng));
     }
@@ -252,10 +263,10 @@ fn vary_action(action: &Action, plan: &Plan, rng: &mut KeyedRng) -> Action {
         let nth = selector.nth.map(|nth| between(rng.draw(), 1, u64::from(nth) + 1) as u32);
         return Action::Intercept(MessageFilter { term, nth, ..*selector }, *interference);
     }
-    let other = random_node(plan, rng);
+    let new_target = random_node(plan, rng);
     match action.target().filter(|_| matches!(action, Action::Administer(..)) && rng.below(2) == 0) {
         Some(target) => retarget(action, target, plan, rng),
-        None => action.with_target(other),
+        None => action.with_target(new_target),
     }
 }
 
@@ -269,6 +280,7 @@ fn retarget(action: &Action, target: Target, plan: &Plan, rng: &mut KeyedRng) ->
             // The action may come from a plan with more nodes.
             let all_nodes = u64::MAX >> (64 - plan.nodes);
             let toggled = (voters ^ 1 << rng.below(usize::from(plan.nodes))) & all_nodes;
+            // A configuration needs at least one voter, and a voter cannot also be a learner.
             let voters = if toggled == 0 { 1 } else { toggled };
             AdminRequest::Members(MembershipChange::Set(voters, learners & all_nodes & !voters))
         }
@@ -286,6 +298,7 @@ pub(super) fn random_entry(
 ) -> TimelineEntry {
     let target = random_node(plan, rng);
     let (client, key) = (1 + rng.below(2) as u32, 0);
+    // Choices 14 and up intercept a message, which needs a selector.
     let action = match rng.below(if selectors.is_empty() { 14 } else { 19 }) {
         0..3 => Action::Timeout(target),
         3 => Action::Ask(target, client, ScriptedRequest::Put(key)),

@@ -93,6 +93,7 @@ pub(super) fn cost_without_steps(plan: &Plan) -> u64 {
 }
 
 fn cost_until(plan: &Plan, time: Nanos) -> u64 {
+    // Actions after the failure are dropped from an accepted plan, so they cost nothing.
     let entries = plan.timeline.iter().filter(|entry| time_of(entry) <= time);
     let weight = |entry: &TimelineEntry| if is_fault(entry) { FAULT_COST } else { ACTION_COST };
     entries.map(weight).sum::<u64>()
@@ -117,12 +118,12 @@ fn initial_state_cost(plan: &Plan) -> u64 {
 pub(super) fn run_work(plan: &Plan, verdict: Option<&Verdict>) -> u64 {
     let steps = verdict.map_or(0, |verdict| u64::from(verdict.steps));
     // Every message is compared with every action that selects messages.
-    let selectors = plan.timeline.iter().filter(|entry| entry.act.messages().is_some()).count() as u64;
+    let selector_count = plan.timeline.iter().filter(|entry| entry.act.messages().is_some()).count() as u64;
     let entry_count = |stored: &InitialState| u64::from(stored.nodes.count_ones()) * stored.log.len() as u64;
     let stored_entries = plan.stored.iter().map(entry_count).sum::<u64>();
     RUN_OVERHEAD
         + steps
-        + steps * selectors / 128
+        + steps * selector_count / 128
         + stored_entries / ENTRIES_PER_STEP
         + verdict.map_or(0, linearizability_work)
 }
@@ -139,22 +140,24 @@ pub(super) fn randomness_cost(plan: &Plan) -> u64 {
     let is_random = |distribution: &Distribution| u64::from(distribution.min() < distribution.max());
     let network = &plan.network;
     let links = network.links.iter().map(|(_, _, link)| &link.latency).chain([&network.all.latency]);
-    let messages = links.map(is_random).max().unwrap_or(0);
+    let random_network = links.map(is_random).max().unwrap_or(0);
     let generators = u64::from(!plan.clients.is_empty()) + u64::from(!plan.chaos.is_empty());
-    let disks = is_random(&plan.disk.sync)
+    let random_disks = is_random(&plan.disk.sync)
         + u64::from(matches!(plan.disk.crash_leaves, CrashMode::Some | CrashMode::Any));
-    let clocks = u64::from(plan.clock != ClockPlan::default());
+    let random_clocks = u64::from(plan.clock != ClockPlan::default());
     // Weight the sources of randomness so that the shrinker removes clients and chaos first.
-    generators * 300 + messages * 110 + disks * 30 + clocks * 20
+    generators * 300 + random_network * 110 + random_disks * 30 + random_clocks * 20
 }
 
 impl TargetFailure {
     /// The settings for running a candidate for at most `max_events` events.
     pub(super) fn settings(&self, max_events: u64) -> Settings {
-        let until = Some(self.property).filter(|property| property.class() == Class::Early);
-        let has_trail = self.trail.as_ref().is_some_and(|trail| !trail.is_empty()) && !self.is_stall();
-        let keep = if has_trail { Keep::All } else { Keep::Nothing };
-        Settings { keep, until, max_events, ..Settings::default() }
+        // A protocol invariant violation does not end a run by default, so stop at it explicitly.
+        let stop_on = Some(self.property).filter(|property| property.class() == Class::Early);
+        // The trace is only needed to compute a causal trail, and recording it slows the run.
+        let needs_trace = self.trail.as_ref().is_some_and(|trail| !trail.is_empty()) && !self.is_stall();
+        let keep = if needs_trace { Keep::All } else { Keep::Nothing };
+        Settings { keep, until: stop_on, max_events, ..Settings::default() }
     }
 
     pub(super) fn run_candidate(

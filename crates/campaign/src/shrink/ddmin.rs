@@ -31,9 +31,10 @@ fn remove_chunks(kept: &mut Vec<usize>, chunk_size: usize, try_remove: TryRemove
         let starts = (begin..kept.len()).step_by(chunk_size);
         let ranges: Vec<Range<usize>> =
             starts.map(|start| start..(start + chunk_size).min(kept.len())).collect();
-        let Some(first) = try_remove(kept, &ranges) else { break };
-        begin = ranges[first].start;
-        kept.drain(ranges[first].clone());
+        let Some(removable) = try_remove(kept, &ranges) else { break };
+        // Earlier chunks were just rejected, so continue where the removed one was.
+        begin = ranges[removable].start;
+        kept.drain(ranges[removable].clone());
         removed = true;
     }
     removed

@@ -14,6 +14,7 @@ impl Shrinker<'_> {
     pub(super) fn shrink_initial_state(&mut self) {
         while !self.current.plan.stored.is_empty() && !self.is_exhausted() {
             let plan = self.current.plan.clone();
+            // A smaller state may have the same cost, which grows only logarithmically with logs and terms.
             if self
                 .accept_first(&mut smaller_initial_states(&plan), self.current.cost.saturating_add(1))
                 .is_none()
@@ -45,15 +46,17 @@ fn smaller_initial_states(plan: &Plan) -> impl Iterator<Item = Plan> {
         stored.drain(range);
         Plan { stored, ..plan.clone() }
     };
+    // With a single initial state, removing it is the same as removing all.
     let fewer = iter::once(0..count).chain(singles.clone().filter(move |_| count > 1)).map(without);
-    let lengths = singles.flat_map(|range| LOG_EIGHTHS.map(|eighths| (range.clone(), eighths)));
-    let shorter = LOG_EIGHTHS.map(|eighths| (0..count, eighths)).into_iter().chain(lengths);
+    let per_state = singles.flat_map(|range| LOG_EIGHTHS.map(|eighths| (range.clone(), eighths)));
+    let shorter = LOG_EIGHTHS.map(|eighths| (0..count, eighths)).into_iter().chain(per_state);
     let shorter = shorter.map(|(range, eighths)| with_shorter_logs(plan, range, eighths));
     let max_term = plan.stored.iter().map(|stored| stored.term).max().unwrap_or(0);
     let offsets = [max_term, max_term / 2, max_term / 4, max_term / 8, 1]
         .into_iter()
         .filter(move |offset| (1..max_term).contains(offset));
     let lower_terms = offsets.map(|offset| with_lower_terms(plan, offset));
+    // Skip unchanged plans: equal costs are accepted, so the caller would loop on them.
     fewer.chain(shorter.filter(|shorter| shorter.stored != plan.stored)).chain(lower_terms)
 }
 

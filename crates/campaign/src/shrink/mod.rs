@@ -6,7 +6,7 @@
 //! 2. While the plan is long, search for a seed that fails sooner (`reseed`). Script its random
 //!    events as actions (`scripted`), remove actions by kind and by delta debugging (`stages`,
 //!    `ddmin`), and simplify the rest (`simplify`, `initial_state`).
-//! 3. Try small random mutations, also of the plan without its per-message faults (`search`).
+//! 3. Try small random mutations, also of the plan without its per-message faults (`annealing`).
 //!
 //! At checkpoints, each fault is removed in turn to prove that the remaining ones are needed
 //! (`needed_faults`).
@@ -124,9 +124,9 @@ pub fn shrink_with(
     let mut pool = Pool::new(case, exemptions, options.threads, abort);
     let is_panic = case.property == Property::Panicked;
     // A run that expects a violation reports no causes.
-    let start = if is_panic { case.plan.clone().without_expectations() } else { case.plan.clone() };
+    let first_plan = if is_panic { case.plan.clone().without_expectations() } else { case.plan.clone() };
     let verdict = pool.run(
-        &start,
+        &first_plan,
         &Settings { story: true, keep: Keep::All, ..TargetFailure::settings_for(case.property) },
     )?;
     let panic =
@@ -148,6 +148,7 @@ pub fn shrink_with(
         target,
         original: current.plan.clone(),
         seeded: current.clone(),
+        // The maximum cost marks that no candidate has been accepted yet.
         best: Candidate { cost: u64::MAX, ..current.clone() },
         current,
         less_random: None,
@@ -180,6 +181,7 @@ struct Candidate {
 impl Candidate {
     /// Creates a candidate, dropping the actions after the failure.
     fn new(mut plan: Plan, failure: FailurePoint) -> Self {
+        // An entry that waits for a condition has no known time, so it may have fired before the failure.
         plan.timeline.retain(|entry| time_of(entry) <= failure.time || time_of(entry) == Nanos::MAX);
         // A failure that is only detected at the end of the run must be detected at the new end, too.
         plan.run_for = plan.run_for.min((failure.time / MS + 1) * MS);
@@ -252,6 +254,7 @@ impl Shrinker<'_> {
     /// Runs a pass with a limit on its work.
     fn with_budget(&mut self, max_work: u64, pass: impl FnOnce(&mut Self)) {
         let outer_limit = self.pass_limit;
+        // A nested pass may not exceed the limit of the pass that contains it.
         self.pass_limit = outer_limit.min(self.pool.spent.saturating_add(max_work));
         pass(self);
         self.pass_limit = outer_limit;
@@ -282,6 +285,7 @@ impl Shrinker<'_> {
         let winner =
             self.pool.first_accepted(candidates, &self.target, self.current.failure, self.work_limit())?;
         self.current = Candidate::new(winner.plan, winner.failure);
+        // Some passes accept a costlier plan, so the current plan is not always the best.
         if self.current.cost < self.best.cost {
             // A smaller budget would have stopped at that checkpoint with the previous best plan, so check
             // that plan before replacing it.

@@ -46,10 +46,13 @@ pub fn needed_faults_with(case: &FailingCase, exemptions: &Exemptions) -> Vec<us
 
 /// [`needed_faults_with`] for the run of a capsule. `None` if it was not shrunk.
 #[must_use]
-pub fn needed_faults_of_capsule(found: &RecordedFailure, batch: &Batch<'_>) -> Option<Vec<usize>> {
-    found.shrunk_from.as_ref()?;
-    let case =
-        FailingCase { plan: batch.plan(batch.seeds.first()), property: found.property, runner: batch.runner };
+pub fn needed_faults_of_capsule(recorded: &RecordedFailure, batch: &Batch<'_>) -> Option<Vec<usize>> {
+    recorded.shrunk_from.as_ref()?;
+    let case = FailingCase {
+        plan: batch.plan(batch.seeds.first()),
+        property: recorded.property,
+        runner: batch.runner,
+    };
     Some(needed_faults_with(&case, batch.scenario.exemptions()))
 }
 
@@ -69,6 +72,7 @@ impl Shrinker<'_> {
     /// Removes the best plan's unneeded faults, and stores it as the result if it is the cheapest so
     /// far. This does not affect the search, which may therefore stop here or continue.
     pub(super) fn checkpoint(&mut self) {
+        // Skip the check if this plan was already checked, or if no candidate has been accepted yet.
         let Some(checkpoint) = self.next_check.take().filter(|_| self.best.cost < u64::MAX) else { return };
         let checked =
             self.remove_unneeded_faults(self.best.clone(), BASE_CHECK_WORK + checkpoint / CHECK_WORK_DIVISOR);
@@ -81,6 +85,7 @@ impl Shrinker<'_> {
     /// Returns the result, with default settings restored wherever they make no difference.
     pub(super) fn finish(mut self) -> CheckedCandidate {
         self.checkpoint();
+        // Without any accepted candidate, the result is the original plan.
         let mut result = self.result.take().unwrap_or_else(|| CheckedCandidate {
             candidate: Candidate { plan: self.original.clone(), ..self.seeded.clone() },
             needed_faults: Vec::new(),
@@ -88,6 +93,7 @@ impl Shrinker<'_> {
         for variation in default_setting_variations(self.original.seed, self.target.is_stall()) {
             let CheckedCandidate { candidate: before, needed_faults } = &result;
             let plan = variation(&before.plan);
+            // With an unlimited budget, `is_exhausted` only reports an abort.
             if plan == before.plan || self.pool.is_exhausted(u64::MAX) {
                 continue;
             }
@@ -97,6 +103,7 @@ impl Shrinker<'_> {
                 .map(|failure| Candidate::new(plan, failure))
                 .filter(|candidate| candidate.cost == before.cost);
             let Some(candidate) = candidate else { continue };
+            // Other settings can make a fault unnecessary, so repeat the proof if there was one.
             let checked = self.remove_unneeded_faults(
                 candidate,
                 if needed_faults.is_empty() { 0 } else { BASE_CHECK_WORK },
@@ -115,10 +122,10 @@ impl Shrinker<'_> {
         'plans: loop {
             let faults = fault_indexes(&candidate.plan);
             // With one or two faults, the single and pair cases already cover removing all of them.
-            let all = Some(faults.clone()).filter(|all| all.len() > 2);
+            let all_faults = Some(faults.clone()).filter(|all_faults| all_faults.len() > 2);
             let singles = faults.iter().map(|&index| vec![index]);
             let pairs = (1..).zip(&faults).flat_map(|(next, a)| faults[next..].iter().map(|b| vec![*a, *b]));
-            for removed in all.into_iter().chain(singles).chain(pairs) {
+            for removed in all_faults.into_iter().chain(singles).chain(pairs) {
                 if allowance == 0 || self.pool.is_exhausted(u64::MAX) {
                     // Pairs come last, so by then every single fault has been shown to be needed.
                     let needed_faults = if removed.len() == 2 { faults.clone() } else { Vec::new() };
@@ -129,6 +136,7 @@ impl Shrinker<'_> {
                     target.run_candidate(self.pool.runner(), &plan, MAX_EVENTS);
                 allowance = allowance.saturating_sub(work);
                 if let Some(failure) = failure {
+                    // The earlier checks were made on another plan, so start them again.
                     candidate = Candidate::new(plan, failure);
                     continue 'plans;
                 }

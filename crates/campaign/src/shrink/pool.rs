@@ -56,6 +56,7 @@ impl Attempt {
     /// Limits the run to the events it can have and still be accepted. `current` provides the ratio of
     /// events to steps.
     fn new((plan, max_cost): BoundedPlan, target: &TargetFailure, current: FailurePoint) -> Self {
+        // A run with more steps would exceed the cost bound. Also cap its growth over the current run.
         let steps =
             max_cost.saturating_sub(cost_without_steps(&plan)).min(u64::from(current.step) * 5 / 4 + 150);
         let max_events = steps * current.events / u64::from(current.step) * 9 / 8 + EXTRA_EVENTS;
@@ -98,10 +99,10 @@ impl AttemptBatch {
     /// Claims the next candidate that has to be run and can still be the first accepted one.
     fn claim_next(&self) -> Option<usize> {
         let indexes = std::iter::repeat_with(|| self.next_index.fetch_add(1, Ordering::Relaxed));
-        let is_open = |index: &usize| {
+        let can_win = |index: &usize| {
             *index < self.attempts.len() && *index <= self.first_accepted.load(Ordering::Relaxed)
         };
-        indexes.take_while(is_open).find(|index| self.attempts[*index].1)
+        indexes.take_while(can_win).find(|index| self.attempts[*index].1)
     }
 
     fn run_attempt(&self, index: usize, runner: &mut dyn Runner) -> CandidateResult {
@@ -111,6 +112,7 @@ impl AttemptBatch {
 
     fn record(&self, index: usize, result: CandidateResult) {
         if result.failure.is_some_and(|failure| self.attempts[index].0.is_accepted(failure)) {
+            // Later candidates can no longer win, so other threads stop claiming them.
             self.first_accepted.fetch_min(index, Ordering::Relaxed);
         }
         self.results.lock().unwrap_or_else(PoisonError::into_inner)[index] = Some(result);
@@ -134,6 +136,7 @@ impl Worker {
 
     fn run_batch(&mut self, batch: &Arc<AttemptBatch>) {
         loop {
+            // A single candidate has nothing to overlap with, so it runs on the plain runner.
             while batch.attempts.len() > 1
                 && self.interleaved.has_free_slot()
                 && let Some(index) = batch.claim_next()
@@ -220,26 +223,30 @@ impl<'a> Pool<'a> {
         budget: u64,
     ) -> Option<Winner> {
         let mut attempts = candidates.map(|candidate| Attempt::new(candidate, target, current));
-        let (mut offset, mut size) = (0, 1);
+        let (mut offset, mut batch_size) = (0, 1);
         while !self.is_exhausted(budget) {
             // Most passes succeed at once or not for a long time, so the first candidates are tried alone.
-            let count =
-                if self.helpers.is_empty() && !self.worker.interleaved.has_free_slot() { 1 } else { size };
+            let count = if self.helpers.is_empty() && !self.worker.interleaved.has_free_slot() {
+                1
+            } else {
+                batch_size
+            };
             let batch: Vec<Attempt> = attempts.by_ref().take(count).collect();
             if batch.is_empty() {
                 return None;
             }
             let tried = batch.len();
-            if let Some(winner) = self.try_all(batch, target, budget) {
+            if let Some(winner) = self.try_batch(batch, target, budget) {
                 return Some(Winner { index: offset + winner.index, ..winner });
             }
             offset += tried;
-            size = (offset / 2).clamp(1, MAX_BATCH_PER_THREAD * (1 + self.helpers.len()));
+            // The batch grows with the number of rejections, which bounds the work wasted after a winner.
+            batch_size = (offset / 2).clamp(1, MAX_BATCH_PER_THREAD * (1 + self.helpers.len()));
         }
         None
     }
 
-    fn try_all(&mut self, attempts: Vec<Attempt>, target: &TargetFailure, budget: u64) -> Option<Winner> {
+    fn try_batch(&mut self, attempts: Vec<Attempt>, target: &TargetFailure, budget: u64) -> Option<Winner> {
         let mark_if_new = |attempt| {
             let is_new = !self.rejections.rejects(&attempt);
             (attempt, is_new)
@@ -258,6 +265,7 @@ impl<'a> Pool<'a> {
             helper.done.recv().expect("a helper panics only over a mistake of this program");
         }
         let results = std::mem::take(&mut *batch.results.lock().unwrap_or_else(PoisonError::into_inner));
+        // Charge the results in candidate order, exactly as a single thread would have.
         for (index, ((attempt, _), result)) in batch.attempts.iter().zip(results).enumerate() {
             let spent_before = self.spent;
             if spent_before >= budget {
@@ -284,6 +292,7 @@ impl<'a> Pool<'a> {
 impl Drop for Pool<'_> {
     fn drop(&mut self) {
         for HelperThread { jobs, done, thread } in self.helpers.drain(..) {
+            // Closing the channels ends the helper's loop, so that the join returns.
             drop((jobs, done));
             // The panic of a helper was already reported when its batch ended.
             _ = thread.join();

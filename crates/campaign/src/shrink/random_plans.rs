@@ -34,7 +34,7 @@ const ASSUMED_STEPS: u32 = 200;
 pub(super) fn action_kinds(log: Option<&ActionLog>) -> Vec<Action> {
     let mut actions: Vec<Action> = Vec::new();
     for action in log.iter().flat_map(|log| &log.acts).map(|action| &action.act) {
-        if !actions.iter().any(|known| discriminant(known) == discriminant(action)) {
+        if !actions.iter().any(|existing| discriminant(existing) == discriminant(action)) {
             actions.push(action.clone());
         }
     }
@@ -50,9 +50,9 @@ fn rare_message_faults(log: &ActionLog) -> Vec<Action> {
     let sent = log.messages.iter().filter_map(|entry| kind_of(&entry.act));
     let rare: BTreeSet<Kind> =
         sent.filter(|kind| matches!(kind, Kind::InstallSnapshot | Kind::Named(_))).collect();
-    let delays = [Interference::Delay(20 * MS), Interference::Duplicate(20 * MS)];
+    let interferences = [Interference::Delay(20 * MS), Interference::Duplicate(20 * MS)];
     rare.into_iter()
-        .flat_map(|kind| delays.map(|interference| Action::Intercept(select_all(kind), interference)))
+        .flat_map(|kind| interferences.map(|interference| Action::Intercept(select_all(kind), interference)))
         .collect()
 }
 
@@ -68,6 +68,7 @@ impl Shrinker<'_> {
         if self.target.is_stall() {
             return;
         }
+        // The plan is still long after two rounds, so accept any violation of the same property.
         if round > 1 && self.best.cost > ANY_TRAIL_COST {
             self.target.trail = None;
         }
@@ -76,33 +77,35 @@ impl Shrinker<'_> {
         let selectors = self.message_selectors(&clusters);
         let action_kinds = self.action_kinds.clone();
         let key = Key::new(plan.seed, Purpose::Scenario, (2 + round) << 32);
-        let (mut next, end) = (0, self.pool.spent + max_work);
+        let (mut next_index, work_limit) = (0, self.pool.spent + max_work);
         for _ in 0..PLANS_PER_ROUND {
+            // The pool derives event limits from the current run, so assume a short one.
             self.current = unrun_candidate(&clusters[0]);
             let max_cost = self.best.cost.saturating_add(COST_SLACK);
-            let mut plans = (next..).map(|n| {
+            let mut plans = (next_index..).map(|n| {
                 let i = (n % clusters.len() as u64) as usize;
                 let mut rng = KeyedRng::new(key.subkey(n));
                 (random_plan(&clusters[i], &selectors[i], &action_kinds, &mut rng), max_cost)
             });
             let mut accepted = None;
-            self.with_budget(end.saturating_sub(self.pool.spent), |shrinker| {
+            self.with_budget(work_limit.saturating_sub(self.pool.spent), |shrinker| {
                 accepted = shrinker.accept_first_bounded(&mut plans)
             });
             let Some(index) = accepted else { break };
             self.simplify_all();
-            next += index as u64 + 1;
+            // Continue after the accepted plan, so that the next search does not find it again.
+            next_index += index as u64 + 1;
         }
     }
 
     /// For each cluster, selectors for the messages that a sample run sends.
     fn message_selectors(&mut self, clusters: &[Plan]) -> Vec<Vec<MessageFilter>> {
-        let messages = |cluster: &Plan| {
+        let selectors_of = |cluster: &Plan| {
             let mut rng = KeyedRng::new(Key::new(cluster.seed, Purpose::Scenario, 1 << 32));
             self.current = unrun_candidate(&random_plan(cluster, &[], &[], &mut rng));
             self.message_selectors_of_run()
         };
-        clusters.iter().map(messages).collect()
+        clusters.iter().map(selectors_of).collect()
     }
 }
 
@@ -126,10 +129,11 @@ fn empty_clusters(plan: &Plan) -> Vec<Plan> {
         ..plan.clone()
     };
     let sizes = [3, 5].into_iter().filter(|size| *size == 3 || *size <= plan.nodes);
-    let small = |size| without_nodes(&empty, (size..plan.nodes).fold(0, |removed, node| removed | 1 << node));
+    let with_size =
+        |size| without_nodes(&empty, (size..plan.nodes).fold(0, |removed, node| removed | 1 << node));
     let both_versions =
         |cluster: Plan| [with_constant_delays(&cluster, MS, MS / 10, CrashMode::Nothing), cluster];
-    let mut clusters: Vec<Plan> = sizes.map(small).flat_map(both_versions).collect();
+    let mut clusters: Vec<Plan> = sizes.map(with_size).flat_map(both_versions).collect();
     if !plan.stored.is_empty() {
         let empty_disks = clusters.iter().map(|cluster| Plan { stored: Vec::new(), ..cluster.clone() });
         clusters = empty_disks.chain(clusters.iter().cloned()).collect();
@@ -164,6 +168,7 @@ fn random_plan(
         add_client_requests(&mut plan, rng);
     }
     plan.timeline.sort_by_key(time_of);
+    // Leave time for the last action to take effect.
     plan.run_for = plan.timeline.last().map_or(0, time_of) + 50 * MS;
     plan
 }
@@ -189,18 +194,18 @@ fn add_client_requests(plan: &mut Plan, rng: &mut KeyedRng) {
 mod tests {
     use super::*;
 
-    fn action(action: Action) -> TimelineEntry {
+    fn timeline_entry(action: Action) -> TimelineEntry {
         TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None }
     }
 
     fn drop_entry(kind: Kind, nth: u32) -> TimelineEntry {
         let selector = MessageFilter { kind: Some(kind), from: 1, to: 2, term: Some(1), nth: Some(nth) };
-        action(Action::Intercept(selector, Interference::Drop))
+        timeline_entry(Action::Intercept(selector, Interference::Drop))
     }
 
     fn action_log(actions: &[Action], messages: &[Kind]) -> ActionLog {
         let mut log = ActionLog::default();
-        log.acts.extend(actions.iter().cloned().map(action));
+        log.acts.extend(actions.iter().cloned().map(timeline_entry));
         log.messages.extend((1..).zip(messages).map(|(nth, kind)| drop_entry(*kind, nth)));
         log
     }
@@ -222,10 +227,10 @@ mod tests {
             term: None,
             nth: None,
         };
-        let delays = [Interference::Delay(20 * MS), Interference::Duplicate(20 * MS)];
+        let interferences = [Interference::Delay(20 * MS), Interference::Duplicate(20 * MS)];
         assert_eq!(
             action_kinds(Some(&log)),
-            delays.map(|interference| Action::Intercept(selector, interference))
+            interferences.map(|interference| Action::Intercept(selector, interference))
         );
     }
 }

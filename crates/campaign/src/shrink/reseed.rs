@@ -18,14 +18,17 @@ impl Shrinker<'_> {
     pub(super) fn reseed(&mut self) {
         self.current = self.seeded.clone();
         let original = self.original.clone();
+        // Only a scenario with random faults gets a different fault schedule from another seed.
         while !self.is_exhausted() && !original.chaos.is_empty() {
             let (plan, failure) = (self.current.plan.clone(), self.current.failure);
+            // Require a gain of a quarter of the steps, so that the pass is not spent on small gains.
             let max_cost = cost(&plan, failure) - u64::from(failure.step) / 4;
             let key = Key::new(original.seed, Purpose::Scenario, 1 << 30);
             let is_stall = self.target.is_stall();
             let mut candidates = (self.next_reseed..).map(|index| {
                 let mut rng = KeyedRng::new(key.subkey(index));
                 let base = if rng.below(2) == 0 { &plan } else { &original };
+                // A stall only shows after the faults end, so it can occur sooner only in a shorter run.
                 let run_for =
                     if is_stall { base.run_for / rng.choose(&[1, 2, 4, 8]) } else { original.run_for };
                 Plan { run_for, settles: is_stall, ..with_lighter_load(base, &mut rng) }
@@ -51,6 +54,7 @@ fn with_lighter_load(plan: &Plan, rng: &mut KeyedRng) -> Plan {
 
 fn slow_down(clients: &ClientPlan, factor: u64) -> ClientPlan {
     let stretch = |pause: &Distribution| {
+        // The lower bound of 1 ms ensures that clients without a pause are slowed down too.
         let median = pause.sample(1 << 31).max(1_000_000);
         if factor == 1 {
             pause.clone()

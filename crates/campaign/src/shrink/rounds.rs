@@ -3,7 +3,7 @@
 use crate::shrink::Shrinker;
 use crate::shrink::candidate::randomness_cost;
 
-/// A plan that costs more than this is long.
+/// The cost above which the best plan counts as long and gets the more expensive passes.
 const LONG_PLAN_COST: u64 = 90;
 
 /// In each round, a pass may do 1/`SHARE_DIVISOR` of the work so far, and at least `MIN_SHARE` steps.
@@ -26,6 +26,7 @@ impl Shrinker<'_> {
                 return;
             }
             let share = (self.pool.spent / SHARE_DIVISOR).max(MIN_SHARE);
+            // Each pass may improve the best plan, so this is evaluated again before the next one.
             let is_long = |shrinker: &Self| {
                 shrinker.best.cost > LONG_PLAN_COST || randomness_cost(&shrinker.best.plan) > 0
             };

@@ -90,6 +90,7 @@ pub(super) fn script_all_with_near_clients(plan: &Plan, log: &ActionLog, end: Na
     let all_nodes = (1 << plan.nodes) - 1;
     let client_link = constant_network(&plan.network, CLIENT_LATENCY).all;
     let node_link = std::mem::replace(&mut plan.network.all, client_link);
+    // Clients use the default link. Links between nodes keep the original one through this entry.
     plan.network.links.insert(0, (all_nodes, all_nodes, node_link));
     plan
 }
@@ -110,6 +111,7 @@ pub(super) fn disable_election_timers(timing: Timing) -> Timing {
 pub(super) fn keep_suffix(plan: &Plan, window: Nanos, node: NodeId) -> Plan {
     let start = plan.run_for.saturating_sub(window);
     let shift = |entry: &TimelineEntry| {
+        // Entries before the window are dropped. The others move to just after the election.
         let time = time_of(entry).checked_sub(start)?;
         Some(TimelineEntry { due: Trigger::At(time + ELECTION_TIME), ..entry.clone() })
     };
@@ -130,6 +132,7 @@ pub(super) fn script_messages(plan: &Plan, log: &ActionLog, latency: Nanos) -> P
 pub(super) fn constant_network(network: &NetworkPlan, latency: Nanos) -> NetworkPlan {
     let link = LinkPlan::reliable(Distribution::constant(latency));
     let plan = NetworkPlan { all: link, links: Vec::new(), asymmetry: Chance::NEVER };
+    // A system that was tested on in-order links may depend on them.
     if network.is_ordered() { plan.in_order() } else { plan }
 }
 

@@ -37,6 +37,7 @@ impl Shrinker<'_> {
         while randomness_cost(&self.current.plan) > 0 {
             let plan = self.current.plan.clone();
             let mut candidates = vec![Plan { clock: ClockPlan::default(), ..plan.clone() }];
+            // A long constant delay could cause a stall of its own, which would be a different failure.
             let latencies = [MS, 5 * MS].into_iter().filter(|latency| self.is_short_delay(*latency));
             candidates.extend(
                 latencies.map(|latency| Plan {
@@ -44,9 +45,9 @@ impl Shrinker<'_> {
                     ..plan.clone()
                 }),
             );
-            let disks = [MS / 10, MS, 5 * MS].into_iter().filter(|sync| self.is_short_delay(*sync));
-            let disks = disks.map(Distribution::constant);
-            let disks = disks.map(|sync| DiskPlan { sync, ..plan.disk.clone() });
+            let sync_times = [MS / 10, MS, 5 * MS].into_iter().filter(|sync| self.is_short_delay(*sync));
+            let sync_times = sync_times.map(Distribution::constant);
+            let disks = sync_times.map(|sync| DiskPlan { sync, ..plan.disk.clone() });
             let crash_leaves = [CrashMode::Nothing, CrashMode::All];
             let disks =
                 disks.chain(crash_leaves.map(|crash_leaves| DiskPlan { crash_leaves, ..plan.disk.clone() }));
@@ -74,6 +75,7 @@ impl Shrinker<'_> {
             self.remove_nodes();
             self.shrink_initial_state();
             self.close_gaps();
+            // One simplification can enable another, so repeat until a whole pass gains nothing.
             if self.is_exhausted() || self.current.cost >= cost {
                 return;
             }
@@ -189,6 +191,7 @@ impl Shrinker<'_> {
             let is_smaller = |new_gap: &Nanos| *new_gap < gap;
             let mut candidates =
                 gaps.into_iter().filter(is_smaller).map(|new_gap| shift_earlier(&plan, index, gap - new_gap));
+            // Closer actions are easier to read even if the cost stays the same, so accept equal costs.
             self.accept_first(&mut candidates, self.current.cost.saturating_add(1));
             index += 1;
         }
@@ -204,6 +207,7 @@ impl Shrinker<'_> {
             let grids = [10 * MS, MS, MS / 10].into_iter();
             let times = grids.flat_map(|grid| [time / grid * grid, time.div_ceil(grid) * grid]);
             let mut candidates = times
+                // Stop at the first grid that the time is already on: finer grids are no rounder.
                 .take_while(|rounded| *rounded != time)
                 .map(|rounded| with_entry_at(&plan, index, rounded));
             self.accept_first(&mut candidates, self.current.cost.saturating_add(1));
@@ -291,9 +295,11 @@ fn without_term(plan: &Plan, index: usize, removed_term: Term) -> Plan {
 /// Simpler versions of a timeline entry.
 fn simpler_entries(entry: &TimelineEntry, nodes: u8) -> Vec<TimelineEntry> {
     let mut candidates = Vec::new();
-    if let Some(Target::Nodes(set)) = entry.act.target() {
-        let members = (0..nodes).map(|node| 1_u64 << node).filter(|bit| set & bit != 0 && set != *bit);
-        let targets = members.map(|bit| Target::Nodes(set & !bit));
+    if let Some(Target::Nodes(node_set)) = entry.act.target() {
+        // Drop one node at a time from the target, but never the last one.
+        let members =
+            (0..nodes).map(|node| 1_u64 << node).filter(|bit| node_set & bit != 0 && node_set != *bit);
+        let targets = members.map(|bit| Target::Nodes(node_set & !bit));
         candidates.extend(
             targets.map(|target| TimelineEntry { act: entry.act.with_target(target), ..entry.clone() }),
         );
@@ -306,10 +312,10 @@ fn simpler_entries(entry: &TimelineEntry, nodes: u8) -> Vec<TimelineEntry> {
         );
     }
     if let Action::Traffic(TrafficAction::Straggle(straggle)) = entry.act {
-        let (mut connected, mut rounded) = (straggle, straggle);
-        connected.isolate = None;
+        let (mut without_isolation, mut rounded) = (straggle, straggle);
+        without_isolation.isolate = None;
         rounded.takes = straggle.takes.map(|duration| duration / MS * MS);
-        let changed = [connected, rounded].into_iter().filter(|variant| *variant != straggle);
+        let changed = [without_isolation, rounded].into_iter().filter(|variant| *variant != straggle);
         candidates.extend(changed.map(|variant| TimelineEntry {
             act: Action::Traffic(TrafficAction::Straggle(variant)),
             ..entry.clone()
@@ -336,11 +342,11 @@ pub(super) fn without_nodes(plan: &Plan, removed: u64) -> Plan {
     };
     let remap_entry = |(entry, decoded): (&TimelineEntry, DecodedEntry<'_>)| {
         // Conditions may name the removed nodes, so the smaller plan keeps no annotations.
-        let act = match decoded {
-            DecodedEntry::Action(one) => remap_action(one.action, &remap)?,
+        let action = match decoded {
+            DecodedEntry::Action(decoded_action) => remap_action(decoded_action.action, &remap)?,
             DecodedEntry::Expectation(..) => Action::Nothing,
         };
-        Some(TimelineEntry { act, ..entry.clone() })
+        Some(TimelineEntry { act: action, ..entry.clone() })
     };
     let mut stored = plan.stored.clone();
     stored.iter_mut().for_each(|stored| stored.nodes = remap(stored.nodes));
@@ -363,6 +369,7 @@ fn with_fewer_members(mut system: SystemConfig, removed: u64) -> SystemConfig {
     if let Some(members) = system.options.get_mut(MEMBERS_OPTION) {
         let initial_members =
             1_u64.checked_shl(u32::try_from(*members).unwrap_or(u32::MAX)).map_or(u64::MAX, |end| end - 1);
+        // The initial configuration needs at least one member.
         *members = (*members - u64::from((removed & initial_members).count_ones())).max(1);
     }
     system
@@ -383,6 +390,7 @@ fn remap_action(action: &Action, remap: &impl Fn(u64) -> u64) -> Option<Action> 
             to: remap_endpoint(selector.to),
             ..*selector
         };
+        // If no sender or no receiver is left, the selector can never match.
         return (selector.from != 0 && selector.to != 0)
             .then_some(Action::Intercept(selector, *interference));
     }

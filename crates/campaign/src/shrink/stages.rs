@@ -45,6 +45,7 @@ impl Shrinker<'_> {
             self.shorten_run();
         }
         self.remove_action_kinds();
+        // Large chunks go first, so that the following passes work on a shorter plan.
         self.remove_actions(COARSE_CHUNK_SIZE, true);
         self.reduce_heartbeats();
         self.compress_time();
@@ -65,15 +66,19 @@ impl Shrinker<'_> {
         for kind in kinds {
             let plan = self.current.plan.clone();
             let count = plan.timeline.iter().filter(|entry| discriminant(&entry.act) == kind).count();
-            let mut candidates = [0, 2, 8, 32, 128].into_iter().filter(|kept| kept * 2 < count).map(|kept| {
-                let (mut plan, mut to_remove) = (plan.clone(), count - kept);
-                plan.timeline.retain(|entry| {
-                    let is_removed = to_remove > 0 && discriminant(&entry.act) == kind;
-                    to_remove -= usize::from(is_removed);
-                    !is_removed
+            // Only try to remove more than half of the actions. Delta debugging handles the rest.
+            let mut candidates = [0, 2, 8, 32, 128]
+                .into_iter()
+                .filter(|keep_count| keep_count * 2 < count)
+                .map(|keep_count| {
+                    let (mut plan, mut to_remove) = (plan.clone(), count - keep_count);
+                    plan.timeline.retain(|entry| {
+                        let is_removed = to_remove > 0 && discriminant(&entry.act) == kind;
+                        to_remove -= usize::from(is_removed);
+                        !is_removed
+                    });
+                    plan
                 });
-                plan
-            });
             self.accept_first(&mut candidates, self.current.cost);
         }
     }
@@ -91,6 +96,7 @@ impl Shrinker<'_> {
         // If no scripted plan has the original causal trail, accept any trail from here on.
         for trail in [self.target.trail.clone(), None] {
             self.target.trail = trail;
+            // Accept any cost: scripting adds many actions, which the later stages remove.
             if self.accept_first(&mut candidates.clone().into_iter(), u64::MAX).is_some() {
                 break;
             }
@@ -100,12 +106,13 @@ impl Shrinker<'_> {
     /// Replaces the start of the run with a single election, if the failure still occurs.
     fn remove_prefix(&mut self) {
         let plan = self.current.plan.clone();
+        // `keep_suffix` only shifts the timeline, so it cannot shorten what clients or chaos generate.
         if self.target.is_stall() || !plan.clients.is_empty() || !plan.chaos.is_empty() {
             return;
         }
-        let constant = with_constant_delays(&plan, MS, MS / 10, CrashMode::Nothing);
+        let constant_plan = with_constant_delays(&plan, MS, MS / 10, CrashMode::Nothing);
         let windows = (0..10).map(|n| (20 * MS) << n).filter(|window| *window < plan.run_for);
-        let plans = windows.flat_map(|window| [(constant.clone(), window), (plan.clone(), window)]);
+        let plans = windows.flat_map(|window| [(constant_plan.clone(), window), (plan.clone(), window)]);
         let mut candidates = plans.flat_map(|(plan, window)| {
             (0..plan.nodes).map(move |node| keep_suffix(&plan, window, NodeId(node)))
         });
@@ -131,11 +138,13 @@ impl Shrinker<'_> {
             self.remove_actions(1, true);
         }
         if !self.make_all_constant() {
+            // The failure depends on timing, so convert the network and the disks separately, then retry.
             self.make_network_constant();
             self.make_disks_constant();
             self.make_all_constant();
         }
         self.simplify_structure();
+        // The steps above accept any cost, so the result may be worse than the starting point.
         self.revert_if_cheaper(before);
     }
 
@@ -245,13 +254,14 @@ impl Shrinker<'_> {
         let length = timeline.len();
         let order = self.removal_order(length);
         let mut try_remove = |kept: &[usize], ranges: &[Range<usize>]| {
-            // Actions after the violation were already dropped, so they count as removed.
+            // The cost ignores actions after the violation, so they already count as removed.
             let max_cost = if allow_costlier { u64::MAX } else { self.current.cost };
             let plan = Plan { timeline: Vec::new(), ..self.current.plan.clone() };
             let timeline = &timeline;
             let mut candidates = ranges.iter().map(|range| {
                 let remaining = kept[..range.start].iter().chain(&kept[range.end..]);
                 let mut remaining: Vec<usize> = remaining.map(|&nth| order[nth]).collect();
+                // Restore time order, which `order` may have rotated or reversed.
                 remaining.sort_unstable();
                 let timeline = remaining.into_iter().map(|index| timeline[index].clone()).collect();
                 Plan { timeline, ..plan.clone() }

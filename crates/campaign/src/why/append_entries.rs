@@ -22,8 +22,8 @@ pub(super) struct ReceivedAppend {
     /// prevLogIndex, and the index of the last entry in the message.
     pub(super) prev_index: Index,
     pub(super) last_index: Index,
-    /// The ends of the step that sent the message and of the step that received it.
-    pub(super) sent: Moment,
+    /// The moments at which the sending step and the receiving step ended.
+    pub(super) sent_at: Moment,
     pub(super) moment: Moment,
     /// The last moment before the message arrived.
     pub(super) before: Moment,
@@ -36,13 +36,13 @@ pub(super) struct ReceivedAppend {
 
 /// A broken rule: which node broke it, its section, and a description.
 pub(super) struct RuleViolation {
-    culprit: Culprit,
+    violator: Violator,
     section: &'static str,
     text: String,
 }
 
 /// Which party to a message broke a rule.
-enum Culprit {
+enum Violator {
     Sender,
     Receiver,
     /// One of the two. The trace does not show which.
@@ -51,12 +51,12 @@ enum Culprit {
 
 impl RuleViolation {
     fn by_receiver(section: &'static str, text: String) -> Self {
-        Self { culprit: Culprit::Receiver, section, text }
+        Self { violator: Violator::Receiver, section, text }
     }
 }
 
 impl Explainer<'_> {
-    /// The AppendEntries of a record, if the record is about one.
+    /// The AppendEntries received at this trace position. `None` if the record is something else.
     pub(super) fn append_at(&self, pos: usize) -> Option<ReceivedAppend> {
         let trace = self.recording.trace();
         let record = trace.records()[pos];
@@ -65,33 +65,36 @@ impl Explainer<'_> {
         }
         let Payload::AppendEntries { prev_log_index, .. } = record.event().payload()? else { return None };
         let send_pos = trace.send_pos(pos)?;
-        let is_reply = |what: RecordKind| what == RecordKind::Sent(Kind::AppendEntriesReply);
-        let reply =
-            trace.step_records(record.step).find(|(_, sent)| is_reply(sent.what) && sent.peer == record.peer);
+        let is_reply = |kind: RecordKind| kind == RecordKind::Sent(Kind::AppendEntriesReply);
+        let reply = trace
+            .step_records(record.step)
+            .find(|(_, reply_record)| is_reply(reply_record.what) && reply_record.peer == record.peer);
         Some(ReceivedAppend {
             node: record.node,
             leader: record.peer,
             term: Term::from(record.term),
             prev_index: Index::from(prev_log_index),
             last_index: record.event().log_index(),
-            sent: self.recording.step_end(trace.records()[send_pos].step, record.peer),
+            sent_at: self.recording.step_end(trace.records()[send_pos].step, record.peer),
             moment: self.recording.step_end(record.step, record.node),
             before: self.recording.moment_before(pos),
             send_pos,
             pos,
-            reply: reply.and_then(|(_, sent)| Some((sent.granted()?, sent.event().log_index()))),
+            reply: reply.and_then(|(_, reply_record)| {
+                Some((reply_record.granted()?, reply_record.event().log_index()))
+            }),
         })
     }
 
     /// Checks how a node handled an AppendEntries. Returns true, and reports it, if a rule was broken.
     pub(super) fn check_append(&mut self, append: &ReceivedAppend) -> bool {
-        let Some(RuleViolation { culprit, section, text }) = self.find_violation(append) else {
+        let Some(RuleViolation { violator, section, text }) = self.find_violation(append) else {
             return false;
         };
-        match culprit {
-            Culprit::Sender => self.blame_at(append.send_pos, section, text),
-            Culprit::Receiver => self.blame_step(append.node, append.moment, section, (Topic::Log, text)),
-            Culprit::Unknown => self.add_step_line(
+        match violator {
+            Violator::Sender => self.blame_at(append.send_pos, section, text),
+            Violator::Receiver => self.blame_step(append.node, append.moment, section, (Topic::Log, text)),
+            Violator::Unknown => self.add_step_line(
                 Priority::UNATTRIBUTED_VIOLATION,
                 append.node,
                 append.moment,
@@ -146,7 +149,7 @@ impl Explainer<'_> {
         if self.recording.moments()[moment].ended != Some((step, node)) {
             return None;
         }
-        let accepts = append.reply.is_some_and(|(accepts, _)| accepts);
+        let accepted = append.reply.is_some_and(|(accepted, _)| accepted);
         let has_effect = self.has_log_change(node, moment) || after.commit_index > before.commit_index;
         if before.term > term {
             let text = format!(
@@ -154,9 +157,9 @@ impl Explainer<'_> {
                 self.describe_request(append),
                 before.term
             );
-            return (accepts || has_effect).then(|| RuleViolation::by_receiver("§5.1", text));
+            return (accepted || has_effect).then(|| RuleViolation::by_receiver("§5.1", text));
         }
-        if !self.recording.state(leader, append.sent).up {
+        if !self.recording.state(leader, append.sent_at).up {
             return None;
         }
         if before.role == Role::Leader && before.term == term {
@@ -164,7 +167,7 @@ impl Explainer<'_> {
         }
         match append.reply {
             Some((false, _)) if !has_effect => self.check_rejection(append),
-            _ if accepts || has_effect => self
+            _ if accepted || has_effect => self
                 .check_prev_entry(append)
                 .or_else(|| self.check_resulting_log(append))
                 .or_else(|| self.check_acked_index(append)),
@@ -180,9 +183,9 @@ impl Explainer<'_> {
 
     /// Returns a violation if the node rejected entries that it should have accepted.
     fn check_rejection(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, term, prev_index, sent, moment, before, .. } = *append;
+        let ReceivedAppend { node, leader, term, prev_index, sent_at, moment, before, .. } = *append;
         let local_term = self.recording.entry(node, prev_index, before).map(|log_entry| log_entry.term);
-        let leader_term = self.recording.entry(leader, prev_index, sent).map(|log_entry| log_entry.term);
+        let leader_term = self.recording.entry(leader, prev_index, sent_at).map(|log_entry| log_entry.term);
         let log_matches = prev_index == 0 || local_term.is_some() && local_term == leader_term;
         let text = match self.recording.state(node, before).role {
             Role::Candidate => {
@@ -205,17 +208,18 @@ impl Explainer<'_> {
     /// Returns a violation if the node accepted entries although its entry at prevLogIndex differs from
     /// the leader's.
     fn check_prev_entry(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, prev_index, sent, before, .. } = *append;
-        let local = self.recording.entry(node, prev_index, before);
-        let leader_entry = self.recording.entry(leader, prev_index, sent)?;
-        let covered = prev_index <= self.recording.state(node, before).covered;
-        let is_match = covered || local.is_some_and(|local| local.term == leader_entry.term);
+        let ReceivedAppend { node, leader, prev_index, sent_at, before, .. } = *append;
+        let local_entry = self.recording.entry(node, prev_index, before);
+        let leader_entry = self.recording.entry(leader, prev_index, sent_at)?;
+        let in_snapshot = prev_index <= self.recording.state(node, before).covered;
+        let is_match =
+            in_snapshot || local_entry.is_some_and(|local_entry| local_entry.term == leader_entry.term);
         let text = || {
             format!(
                 "{node} accepts {} with prevLogTerm {}, although it has {}",
                 self.describe_request(append),
                 leader_entry.term,
-                format_optional_entry(prev_index, local)
+                format_optional_entry(prev_index, local_entry)
             )
         };
         (prev_index > 0 && !is_match).then(|| RuleViolation::by_receiver("§5.3", text()))
@@ -223,42 +227,43 @@ impl Explainer<'_> {
 
     /// Returns a violation if the log after the step does not follow from the old log and the message.
     fn check_resulting_log(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, prev_index, last_index, sent, moment, .. } = *append;
+        let ReceivedAppend { node, leader, prev_index, last_index, sent_at, moment, .. } = *append;
         let (before, after) = (append.before, moment);
-        let local = |index, moment| self.recording.entry(node, index, moment);
-        let leader_entry = |index| self.recording.entry(leader, index, sent);
+        let local_entry = |index, moment| self.recording.entry(node, index, moment);
+        let leader_entry = |index| self.recording.entry(leader, index, sent_at);
         let terms = |index| {
             (
-                local(index, before).map(|log_entry| log_entry.term),
+                local_entry(index, before).map(|log_entry| log_entry.term),
                 leader_entry(index).map(|log_entry| log_entry.term),
             )
         };
         let conflict =
             (prev_index + 1..=last_index).find(|index| matches!(terms(*index), (Some(a), Some(b)) if a != b));
-        let differs = |index: &Index| {
-            local(*index, after) != leader_entry(*index) && !self.is_unseen(node, *index, after)
+        let is_different = |index: &Index| {
+            local_entry(*index, after) != leader_entry(*index) && !self.is_unrecorded(node, *index, after)
         };
-        if let Some(index) = (prev_index + 1..=last_index).find(differs) {
+        if let Some(index) = (prev_index + 1..=last_index).find(is_different) {
             return self.check_differing_entry(
                 append,
                 index,
-                (local(index, before), local(index, after)),
+                (local_entry(index, before), local_entry(index, after)),
                 leader_entry(index)?,
             );
         }
         let (last_before, last_after) =
             (self.recording.state(node, before).last_index, self.recording.state(node, after).last_index);
         if conflict.is_none() && last_after < last_before && last_after >= prev_index {
-            let lost = last_after + 1;
+            let lost_index = last_after + 1;
             let text = format!(
                 "{node} deletes {} on {}, although nothing conflicts",
-                format_optional_entry(lost, local(lost, before)),
+                format_optional_entry(lost_index, local_entry(lost_index, before)),
                 self.describe_request(append)
             );
             return Some(RuleViolation::by_receiver("§5.3", text));
         }
         let next_index = last_index + 1;
-        let kept = local(next_index, after).filter(|kept| local(next_index, before) == Some(*kept));
+        let kept =
+            local_entry(next_index, after).filter(|kept| local_entry(next_index, before) == Some(*kept));
         if let (Some(kept), Some(_)) = (kept, conflict) {
             let text = format!(
                 "{node} overwrites conflicting entries on {} but keeps its old {} after them",
@@ -267,33 +272,34 @@ impl Explainer<'_> {
             );
             return Some(RuleViolation::by_receiver("§5.3", text));
         }
-        let new = (next_index..=last_after).find(|index| local(*index, after) != local(*index, before))?;
-        self.check_entry_index(append, new, local(new, after)?)
+        let added_index = (next_index..=last_after)
+            .find(|index| local_entry(*index, after) != local_entry(*index, before))?;
+        self.check_entry_index(append, added_index, local_entry(added_index, after)?)
     }
 
     /// Returns a violation if the node acknowledged more than the message contained, and its additional
     /// entries differ from the leader's.
     fn check_acked_index(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, last_index, sent, moment, reply, .. } = *append;
-        let (_, index) = reply.filter(|(accepts, index)| *accepts && *index > last_index)?;
+        let ReceivedAppend { node, leader, last_index, sent_at, moment, reply, .. } = *append;
+        let (_, index) = reply.filter(|(accepted, index)| *accepted && *index > last_index)?;
         let differs = |i: &Index| {
             let is_different =
-                self.recording.entry(node, *i, moment) != self.recording.entry(leader, *i, sent);
-            is_different && !self.is_unseen(node, *i, moment) && !self.is_unseen(leader, *i, sent)
+                self.recording.entry(node, *i, moment) != self.recording.entry(leader, *i, sent_at);
+            is_different && !self.is_unrecorded(node, *i, moment) && !self.is_unrecorded(leader, *i, sent_at)
         };
         let diff_index = (last_index + 1..=index).find(differs)?;
         let text = format!(
             "{node} acks index {index} in reply to {}; it has {} where {leader} has {}",
             self.describe_request(append),
             format_optional_entry(diff_index, self.recording.entry(node, diff_index, moment)),
-            format_optional_entry(diff_index, self.recording.entry(leader, diff_index, sent))
+            format_optional_entry(diff_index, self.recording.entry(leader, diff_index, sent_at))
         );
         Some(RuleViolation::by_receiver("figure 2", text))
     }
 
-    /// Returns true if a log reaches this index but the entry was never seen. A snapshot may have replaced entries in
-    /// the same step that added them.
-    pub(super) fn is_unseen(&self, node: NodeId, index: Index, moment: Moment) -> bool {
+    /// Returns true if the log reaches this index but the recording lacks the entry. This happens when a
+    /// snapshot replaces entries in the same step that appended them.
+    pub(super) fn is_unrecorded(&self, node: NodeId, index: Index, moment: Moment) -> bool {
         index <= self.recording.state(node, moment).last_index
             && self.recording.entry(node, index, moment).is_none()
     }
@@ -321,10 +327,10 @@ impl Explainer<'_> {
                 );
                 RuleViolation::by_receiver("§5.3", text)
             }),
-            Some(new) => self
-                .check_entry_index(append, index, new)
-                .filter(|_| new.command != leader_entry.command)
-                .or_else(|| Some(self.blame_altered_entry(append, index, new, leader_entry))),
+            Some(stored_entry) => self
+                .check_entry_index(append, index, stored_entry)
+                .filter(|_| stored_entry.command != leader_entry.command)
+                .or_else(|| Some(self.altered_entry_violation(append, index, stored_entry, leader_entry))),
             None => {
                 let text = format!(
                     "{node} acks {} but appends only up to index {}",
@@ -333,35 +339,40 @@ impl Explainer<'_> {
                 );
                 append
                     .reply
-                    .is_some_and(|(accepts, _)| accepts)
+                    .is_some_and(|(accepted, _)| accepted)
                     .then(|| RuleViolation::by_receiver("§5.3", text))
             }
         }
     }
 
-    /// The node stored a different entry than the leader's log has. The message contents show which of
-    /// the two altered it.
-    fn blame_altered_entry(
+    /// Builds the violation for a node that stored a different entry than the leader's log has. The
+    /// message contents show which of the two altered it.
+    fn altered_entry_violation(
         &self,
         append: &ReceivedAppend,
         index: Index,
-        new: Entry,
+        stored_entry: Entry,
         leader_entry: Entry,
     ) -> RuleViolation {
         let ReceivedAppend { node, leader, prev_index, pos, send_pos, .. } = *append;
-        let carried = [pos, send_pos]
+        let message_entries = [pos, send_pos]
             .into_iter()
             .find_map(|record_pos| self.recording.content(record_pos)?.carries.as_ref());
-        let (stored, original) = (format_full_entry(index, new), format_full_entry(index, leader_entry));
-        let (culprit, text) = match carried.and_then(|entries| entries.get((index - prev_index - 1) as usize))
+        let (stored, original) =
+            (format_full_entry(index, stored_entry), format_full_entry(index, leader_entry));
+        let (violator, text) = match message_entries
+            .and_then(|entries| entries.get((index - prev_index - 1) as usize))
         {
-            Some(sent) if *sent == new => (
-                Culprit::Sender,
+            Some(sent_entry) if *sent_entry == stored_entry => (
+                Violator::Sender,
                 format!("{leader} sends {stored} to {node}, but its own log has {original}"),
             ),
-            Some(sent) => (
-                Culprit::Receiver,
-                format!("{node} stores {stored}, but {leader} sent {}", format_full_entry(index, *sent)),
+            Some(sent_entry) => (
+                Violator::Receiver,
+                format!(
+                    "{node} stores {stored}, but {leader} sent {}",
+                    format_full_entry(index, *sent_entry)
+                ),
             ),
             None => {
                 let text = format!(
@@ -369,26 +380,35 @@ impl Explainer<'_> {
                      which of the two the message contained",
                     self.describe_request(append)
                 );
-                (Culprit::Unknown, text)
+                (Violator::Unknown, text)
             }
         };
-        RuleViolation { culprit, section: "§5.3", text }
+        RuleViolation { violator, section: "§5.3", text }
     }
 
     /// Returns a violation if the node appended one of the message's entries at the wrong index.
-    fn check_entry_index(&self, append: &ReceivedAppend, index: Index, new: Entry) -> Option<RuleViolation> {
-        let ReceivedAppend { node, leader, prev_index, last_index, sent, .. } = *append;
-        let from =
-            (prev_index + 1..=last_index).find(|i| self.recording.entry(leader, *i, sent) == Some(new))?;
-        let had_entry = self.recording.entry(node, from, append.before) == Some(new);
-        let covered = self.recording.state(node, append.before).covered;
+    fn check_entry_index(
+        &self,
+        append: &ReceivedAppend,
+        index: Index,
+        stored_entry: Entry,
+    ) -> Option<RuleViolation> {
+        let ReceivedAppend { node, leader, prev_index, last_index, sent_at, .. } = *append;
+        let original_index = (prev_index + 1..=last_index)
+            .find(|i| self.recording.entry(leader, *i, sent_at) == Some(stored_entry))?;
+        let had_entry = self.recording.entry(node, original_index, append.before) == Some(stored_entry);
+        let snapshot_index = self.recording.state(node, append.before).covered;
         let note = match had_entry {
-            _ if from <= covered => format!(", although its snapshot at index {covered} covers it"),
+            _ if original_index <= snapshot_index => {
+                format!(", although its snapshot at index {snapshot_index} covers it")
+            }
             true => ", although it already has it".to_owned(),
             false => String::new(),
         };
-        let text =
-            format!("{node} appends {leader}'s {} at index {index}{note}", format_full_entry(from, new));
-        (from != index).then(|| RuleViolation::by_receiver("§5.3", text))
+        let text = format!(
+            "{node} appends {leader}'s {} at index {index}{note}",
+            format_full_entry(original_index, stored_entry)
+        );
+        (original_index != index).then(|| RuleViolation::by_receiver("§5.3", text))
     }
 }

@@ -25,28 +25,28 @@ impl Explainer<'_> {
             .filter(|(_, record)| is_for_command(record, RecordKind::Replied) && is_responder(record));
         let reply = replies.find(|(pos, _)| !is_lost(*pos));
         if let Some((pos, reply)) = reply {
-            self.reply(command, pos, reply);
+            self.explain_reply(command, pos, reply);
         }
     }
 
     /// The operation of a command as text, with a space before it.
     pub(super) fn describe_operation(&self, command: Command) -> String {
-        let recorded = self.verdict.history.as_ref().and_then(|history| history.get(command));
-        recorded.map_or_else(String::new, |recorded| format!(" ({})", recorded.operation))
+        let history_op = self.verdict.history.as_ref().and_then(|history| history.get(command));
+        history_op.map_or_else(String::new, |history_op| format!(" ({})", history_op.operation))
     }
 
     /// Explains a node's reply to a client command.
-    fn reply(&mut self, command: Command, pos: usize, reply: &Record) {
+    fn explain_reply(&mut self, command: Command, pos: usize, reply: &Record) {
         let (node, index) = (reply.node, reply.event().log_index());
         let moment = self.recording.step_end(reply.step, node);
         let state = self.recording.state(node, moment);
         let operation = self.describe_operation(command);
-        let recorded = self.verdict.history.as_ref().and_then(|history| history.get(command));
-        let read_at = recorded.and_then(|recorded| recorded.answer).and_then(|answer| answer.read_at);
+        let history_op = self.verdict.history.as_ref().and_then(|history| history.get(command));
+        let read_at = history_op.and_then(|history_op| history_op.answer).and_then(|answer| answer.read_at);
         if read_at.is_some() {
             return self.explain_read(command, pos, reply);
         }
-        let applied = self.records(0, pos).any(|(_, record)| {
+        let was_applied = self.records(0, pos).any(|(_, record)| {
             let same_request = record.event().request() == reply.event().request();
             record.node == node
                 && record.what == RecordKind::Applied
@@ -55,7 +55,7 @@ impl Explainer<'_> {
         });
         // The commit index is known only at the end of a step.
         let has_ended = self.recording.moments()[moment].ended == Some((reply.step, node));
-        if has_ended && state.up && !applied && state.commit_index < index {
+        if has_ended && state.up && !was_applied && state.commit_index < index {
             let text = format!(
                 "{node} replies to {command}{operation} before entry {index} is committed (commitIndex {})",
                 state.commit_index
@@ -96,27 +96,29 @@ impl Explainer<'_> {
             );
         }
         if let Some((pos, record)) = second_apply {
-            let (node, from, to) = (record.node, first.0, second.0);
+            let (node, first_index, second_index) = (record.node, first.0, second.0);
             let text = match changed_state {
                 true => {
-                    format!("{node} applies {command} again at index {to}, after index {from}")
+                    format!(
+                        "{node} applies {command} again at index {second_index}, after index {first_index}"
+                    )
                 }
                 false => format!(
-                    "{node} returns a different result for {command} at index {to} than at index {from}"
+                    "{node} returns a different result for {command} at index {second_index} than at index {first_index}"
                 ),
             };
             self.blame_at(pos, "§8", (Topic::Apply, text));
-            // A snapshot must carry the session, and a clock must not expire it.
+            // Two possible causes: a snapshot omitted the client's session, or a clock expired it.
             self.depends_on_clocks = true;
             let start = self.last_record(node, RecordKind::Started, 0, pos).unwrap_or(0);
-            let restored = self.restored_before(node, start, pos);
-            if restored >= from {
-                self.enqueue(Claim::Restored(node, restored, self.recording.moment_after(pos)));
+            let snapshot_index = self.restored_before(node, start, pos);
+            if snapshot_index >= first_index {
+                self.enqueue(Claim::Restored(node, snapshot_index, self.recording.moment_after(pos)));
             }
         }
-        let appended = self.first_append_pos(second.0, command);
+        let append_pos = self.first_append_pos(second.0, command);
         let is_retry = |record: &Record| record.what == RecordKind::AskedAgain && is_for_command(record);
-        if let Some((pos, record)) = self.records(0, appended).rfind(|(_, record)| is_retry(record)) {
+        if let Some((pos, record)) = self.records(0, append_pos).rfind(|(_, record)| is_retry(record)) {
             let text = format!("the client retries {command} at {}", record.node);
             self.add_line(Priority::CLIENT_RETRY, pos, "§8", text);
         }

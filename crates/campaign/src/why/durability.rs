@@ -36,13 +36,13 @@ impl Explainer<'_> {
         let moment = self.recording.step_end(at.step, at.node);
         command.into_iter().for_each(|command| self.enqueue(Claim::Answered(command)));
         evidence.iter().for_each(|item| self.report_durable_count(finding, item));
-        if self.set_contested(at.node, index, moment).is_some() {
+        if self.set_contested_entry(at.node, index, moment).is_some() {
             self.enqueue(Claim::Committed(at.node, index, moment));
             let now = self.recording.step_end(finding.at.step, finding.at.node);
             self.node_ids().for_each(|node| self.enqueue_if_lost(node, now));
         }
         self.explain_claims();
-        self.report_losing_fault(finding.at, index);
+        self.report_data_loss_fault(finding.at, index);
         if !self.has_blame() {
             self.check_premature_commit(at, index, command);
         }
@@ -56,17 +56,17 @@ impl Explainer<'_> {
             return;
         };
         let at = finding.at;
-        let last = self
+        let last_record = self
             .records(0, usize::MAX)
             .rfind(|(_, record)| record.node == at.node && record.time <= at.time && record.step <= at.step);
-        if let Some((pos, _)) = last {
+        if let Some((pos, _)) = last_record {
             let text = format!("entry {index} is durable on {disks} of {nodes} voters");
             self.add_line(Priority::SYMPTOM, pos, "", (Topic::End, text));
         }
     }
 
-    /// Adds the crash or wipe at which the entry was found missing, unless it has a line.
-    fn report_losing_fault(&mut self, at: At, index: Index) {
+    /// Adds the crash or disk wipe at which the entry was found missing, unless it already has a line.
+    fn report_data_loss_fault(&mut self, at: At, index: Index) {
         let is_fault =
             |record: &Record| matches!(record.what, RecordKind::Crashed | RecordKind::Disk(DiskState::Wiped));
         let fault = self
@@ -83,44 +83,45 @@ impl Explainer<'_> {
         }
     }
 
-    /// Checks the copies that a leader could count when it first relied on the commit of `index` in this step.
+    /// Blames a leader that first relied on the commit of `index` in this step without a durable quorum.
     fn check_premature_commit(&mut self, at: At, index: Index, command: Option<Command>) {
         let (recording, node) = (self.recording, at.node);
         let Some((step_start, _)) = recording.trace().step_start(at.step) else { return };
         let Some((pos, effect)) = self.first_effect(at.step, index, command) else { return };
         let state = recording.state(node, recording.moment_before(step_start));
         // A single voter can elect itself in the same step. Other non-leaders only follow the leader.
-        let is_alone = self.is_quorum(QuorumKind::Election, state.members, node.bit());
-        if state.role != Role::Leader && !is_alone {
+        let is_sole_voter = self.is_quorum(QuorumKind::Election, state.members, node.bit());
+        if state.role != Role::Leader && !is_sole_voter {
             return;
         }
         let acks = self.acks_before(node, state.term, pos);
         let acks: Vec<_> = acks.into_iter().filter(|ack| ack.index >= index).collect();
         let log = recording.history(node).memory.entries_at(recording.moment_before(step_start));
         acks.iter().for_each(|ack| self.check_ack(node, index, &log, *ack));
-        let others = acks.iter().fold(0, |set, ack| set | ack.peer.bit());
+        let acked_peers = acks.iter().fold(0, |set, ack| set | ack.peer.bit());
         let stored = recording.stored_entry(node, index, self.disk_moment_at(node, pos));
         let is_durable =
             stored.is_some() && log.get(index as usize - 1).is_none_or(|entry| stored == Some(*entry));
-        let copies = others | if is_durable { node.bit() } else { 0 };
+        let replica_set = acked_peers | if is_durable { node.bit() } else { 0 };
         let moment = recording.step_end(at.step, node);
-        let members = self.commit_config(node, index, moment, copies);
-        let is_count_known =
-            is_alone || self.has_ack_data() || !self.may_have_received_ack(node, recording.moment_after(pos));
-        if !is_count_known || self.is_quorum(QuorumKind::Commit, members, copies) {
+        let members = self.commit_config(node, index, moment, replica_set);
+        let is_count_known = is_sole_voter
+            || self.has_ack_data()
+            || !self.may_have_received_ack(node, recording.moment_after(pos));
+        if !is_count_known || self.is_quorum(QuorumKind::Commit, members, replica_set) {
             return;
         }
         // The blamed line replaces one that only states the effect.
         self.lines.retain(|ranked| ranked.line.text != effect.1);
-        if self.is_quorum(QuorumKind::Commit, members, copies | node.bit()) {
-            let syncs = recording
+        if self.is_quorum(QuorumKind::Commit, members, replica_set | node.bit()) {
+            let syncs_later = recording
                 .trace()
                 .step_records(at.step)
-                .any(|(later, record)| later > pos && record.what == RecordKind::Syncing);
-            let fsync = if syncs { "; its fsync comes afterwards" } else { "" };
+                .any(|(record_pos, record)| record_pos > pos && record.what == RecordKind::Syncing);
+            let fsync_note = if syncs_later { "; its fsync comes afterwards" } else { "" };
             let (topic, text) = effect;
             self.report_write_during_fsync(step_start, index);
-            let text = format!("{text} before its own copy of that entry is durable{fsync}");
+            let text = format!("{text} before its own copy of that entry is durable{fsync_note}");
             self.blame_at(pos, "thesis §10.2.1", (topic, text));
         } else {
             let tally = self.describe_tally(
@@ -128,7 +129,7 @@ impl Explainer<'_> {
                 "replicas",
                 (node, moment),
                 members,
-                others | node.bit(),
+                acked_peers | node.bit(),
             );
             self.blame_at(pos, "§5.3", (effect.0, format!("{} {tally}", effect.1)));
         }
@@ -141,12 +142,13 @@ impl Explainer<'_> {
         index: Index,
         command: Option<Command>,
     ) -> Option<(usize, (Topic, String))> {
-        let find = |predicate: &dyn Fn(&Record) -> bool| {
+        let find_in_step = |predicate: &dyn Fn(&Record) -> bool| {
             self.recording.trace().step_records(step).find(|(_, record)| predicate(record))
         };
         if let Some(command) = command {
-            let (pos, reply) =
-                find(&|record| record.what == RecordKind::Replied && record.event().is_about(command))?;
+            let (pos, reply) = find_in_step(&|record| {
+                record.what == RecordKind::Replied && record.event().is_about(command)
+            })?;
             let text = format!(
                 "{} replies to {command}{} at index {index}",
                 reply.node,
@@ -155,11 +157,12 @@ impl Explainer<'_> {
             return Some((pos, (Topic::Other, text)));
         }
         if let Some((pos, record)) =
-            find(&|record| record.what == RecordKind::Applied && record.event().log_index() == index)
+            find_in_step(&|record| record.what == RecordKind::Applied && record.event().log_index() == index)
         {
             return Some((pos, (Topic::Apply, format!("{} applies entry {index}", record.node))));
         }
-        let (pos, sent) = find(&|record| sends(record, "AppendEntries") || sends(record, "Heartbeat"))?;
+        let (pos, sent) =
+            find_in_step(&|record| sends(record, "AppendEntries") || sends(record, "Heartbeat"))?;
         let text =
             format!("{} announces the commit of entry {index} in its {}", sent.node, format_message(sent));
         Some((pos, (Topic::Commit, text)))

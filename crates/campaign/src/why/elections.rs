@@ -37,7 +37,7 @@ impl Explainer<'_> {
         let replies = self.vote_replies(node, term, moment);
         let voters = replies.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
         let votes_known = self.reports_votes(moment) && !replies.has_unreported;
-        let missing = self.missing_entry_note(node, moment);
+        let missing_note = self.missing_entry_note(node, moment);
         let members = self.deciding_config(QuorumKind::Election, node, moment, voters);
         let tally = self.describe_tally(QuorumKind::Election, "votes", (node, moment), members, voters);
         self.explain_quorum_config(QuorumKind::Election, node, moment, members, voters);
@@ -50,17 +50,20 @@ impl Explainer<'_> {
             } else {
                 format!(", after receiving {}", join_list(&replies.invalid))
             };
-            let text =
-                (Topic::Election, format!("{node} becomes leader of term {term} {tally}{invalid}{missing}"));
+            let text = (
+                Topic::Election,
+                format!("{node} becomes leader of term {term} {tally}{invalid}{missing_note}"),
+            );
             self.blame_step(node, moment, "§5.2", text);
         } else {
             let votes = if votes_known { format!(" {tally}") } else { String::new() };
-            let text = (Topic::Election, format!("{node} becomes leader of term {term}{votes}{missing}"));
+            let text =
+                (Topic::Election, format!("{node} becomes leader of term {term}{votes}{missing_note}"));
             self.add_step_line(
                 Priority::ELECTION,
                 node,
                 moment,
-                if missing.is_empty() { "§5.2" } else { "§5.4.1" },
+                if missing_note.is_empty() { "§5.2" } else { "§5.4.1" },
                 text,
             );
         }
@@ -98,7 +101,8 @@ impl Explainer<'_> {
         replies
     }
 
-    /// Returns true if any granted vote is in the trace up to this moment. Some systems do not report votes.
+    /// Returns true if the system reports votes: the trace has a RequestVoteReply by this moment, or the
+    /// cluster has a single node.
     fn reports_votes(&self, moment: Moment) -> bool {
         let is_reply = |record: &Record| record.what == RecordKind::Received(Kind::RequestVoteReply);
         self.recording.nodes() == 1
@@ -108,20 +112,20 @@ impl Explainer<'_> {
     /// Returns true if a node became leader in the same step in which its term began. It cannot have received any vote
     /// then.
     fn is_elected_instantly(&self, node: NodeId, term: Term, moment: Moment) -> bool {
-        let timeout = self
+        let is_timeout = self
             .recording
             .step_event(node, moment)
             .is_some_and(|(_, event)| event.what == RecordKind::ElectionTimeout);
-        timeout && self.recording.state(node, moment.saturating_sub(1)).term < term
+        is_timeout && self.recording.state(node, moment.saturating_sub(1)).term < term
     }
 
     /// A phrase saying that a new leader lacks the contested entry. Empty if that does not apply.
     fn missing_entry_note(&self, node: NodeId, moment: Moment) -> String {
-        let Some((index, entry)) = self.contested.filter(|_| self.was_committed(moment)) else {
+        let Some((index, entry)) = self.contested_entry.filter(|_| self.was_committed(moment)) else {
             return String::new();
         };
         match self.recording.entry(node, index, moment) {
-            Some(local) if local == entry => String::new(),
+            Some(local_entry) if local_entry == entry => String::new(),
             _ if self.recording.state(node, moment).term < entry.term => String::new(),
             Some(_) | None => format!(" without committed {}", format_entry(index, entry)),
         }
@@ -129,7 +133,7 @@ impl Explainer<'_> {
 
     /// Returns true if any node had the contested entry committed before this moment.
     fn was_committed(&self, moment: Moment) -> bool {
-        let Some((index, entry)) = self.contested else { return false };
+        let Some((index, entry)) = self.contested_entry else { return false };
         let has_committed = |node: NodeId| {
             let states = self.recording.history(node).frames.iter().take_while(|(from, _)| *from < moment);
             let mut committed = states.filter(|(_, state)| state.commit_index >= index);
@@ -138,7 +142,7 @@ impl Explainer<'_> {
         self.node_ids().any(has_committed)
     }
 
-    /// The moment at which a leader had sent its requests for votes.
+    /// The moment at which this leader first sent RequestVote in its current term.
     fn vote_request_moment(&self, node: NodeId, moment: Moment) -> Option<Moment> {
         let term = self.recording.state(node, moment).term;
         let is_request = |record: &Record| {
@@ -152,32 +156,38 @@ impl Explainer<'_> {
 
     /// A node may only vote for a candidate whose log is at least as up-to-date as its own (§5.4.1). Of the logs before
     /// and after the step, this uses the ones that favour the voter.
-    fn check_vote_up_to_date(&mut self, node: NodeId, voter: NodeId, term: Term, reply: usize) {
+    fn check_vote_up_to_date(&mut self, node: NodeId, voter: NodeId, term: Term, reply_pos: usize) {
         let is_grant = |record: &Record| {
             let kind = sent_kind(record.what).map(|(kind, _)| kind);
             (record.node, record.peer, kind) == (voter, node, Some(Kind::RequestVoteReply))
                 && (Term::from(record.term), record.granted()) == (term, Some(true))
         };
         // The node may have sent the same vote more than once.
-        let Some((_, first)) = self.records(0, reply).find(|(_, record)| is_grant(record)) else { return };
-        let granted = self.recording.step_end(first.step, voter);
-        let Some((request, _)) = self.recording.step_event(voter, granted) else { return };
-        let Some((candidate, sent)) = self.send_moment(request).filter(|(from, _)| *from == node) else {
+        let Some((_, first_grant)) = self.records(0, reply_pos).find(|(_, record)| is_grant(record)) else {
+            return;
+        };
+        let granted_at = self.recording.step_end(first_grant.step, voter);
+        let Some((request_pos, _)) = self.recording.step_event(voter, granted_at) else { return };
+        let Some((candidate, sent_at)) = self.send_moment(request_pos).filter(|(from, _)| *from == node)
+        else {
             return;
         };
         let (voter_term, voter_index) =
-            self.last_log_ids(voter, granted).into_iter().min().unwrap_or_default();
-        let (last_term, index) = self.last_log_ids(candidate, sent).into_iter().max().unwrap_or_default();
+            self.last_log_ids(voter, granted_at).into_iter().min().unwrap_or_default();
+        let (last_term, index) = self.last_log_ids(candidate, sent_at).into_iter().max().unwrap_or_default();
         if (voter_term, voter_index) > (last_term, index) {
-            let covered = self.recording.state(voter, granted).covered;
-            let compacted =
-                if covered > 0 && covered == voter_index { ", all compacted into a snapshot" } else { "" };
+            let snapshot_index = self.recording.state(voter, granted_at).covered;
+            let compacted = if snapshot_index > 0 && snapshot_index == voter_index {
+                ", all compacted into a snapshot"
+            } else {
+                ""
+            };
             let text = format!(
                 "{node} starts an election for term {term}{}; its log {}",
-                self.election_trigger(node, sent),
+                self.election_trigger(node, sent_at),
                 format_log_end((index, last_term))
             );
-            self.add_step_line(Priority::CANDIDATE_LOG, node, sent, "§5.2", (Topic::Vote, text));
+            self.add_step_line(Priority::CANDIDATE_LOG, node, sent_at, "§5.2", (Topic::Vote, text));
             let text = (
                 Topic::Vote,
                 format!(
@@ -185,7 +195,7 @@ impl Explainer<'_> {
                     format_log_end((voter_index, voter_term))
                 ),
             );
-            self.blame_step(voter, granted, "§5.4.1", text);
+            self.blame_step(voter, granted_at, "§5.4.1", text);
         }
     }
 
@@ -209,16 +219,16 @@ impl Explainer<'_> {
     /// Enqueues claims about a leader's last entry, if it made the leader's log more up-to-date, and
     /// about what the leader has instead of the contested entry.
     fn enqueue_last_entry(&mut self, node: NodeId, term: Term, moment: Moment) {
-        let Some((index, entry)) = self.contested else { return };
-        let local = self.recording.entry(node, index, moment);
-        let requested = self.vote_request_moment(node, moment).unwrap_or(moment);
-        let (last, last_term) = self.recording.last_log_id(node, requested);
-        if local != Some(entry) && last_term > entry.term && last != index {
-            self.enqueue(Claim::Holds(node, last, requested));
+        let Some((index, entry)) = self.contested_entry else { return };
+        let local_entry = self.recording.entry(node, index, moment);
+        let requested_at = self.vote_request_moment(node, moment).unwrap_or(moment);
+        let (last_index, last_term) = self.recording.last_log_id(node, requested_at);
+        if local_entry != Some(entry) && last_term > entry.term && last_index != index {
+            self.enqueue(Claim::Holds(node, last_index, requested_at));
         }
-        if local.is_some_and(|local| local != entry && local.term < term) {
+        if local_entry.is_some_and(|local_entry| local_entry != entry && local_entry.term < term) {
             self.enqueue(Claim::Holds(node, index, moment));
-        } else if local.is_none() {
+        } else if local_entry.is_none() {
             self.enqueue(Claim::Lost(node, index, 0));
         }
     }
@@ -234,14 +244,19 @@ impl Explainer<'_> {
     pub(super) fn explain_votes(&mut self, voter: NodeId, term: Term) {
         let votes = self.votes_cast(voter, term);
         let Some((first, rest)) = votes.split_first() else { return };
-        let mut before = *first;
+        let mut previous_vote = *first;
         for vote in rest.iter().copied() {
             let (candidate, pos) = vote;
             let describe_vote =
                 |candidate| format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
-            self.add_line(Priority::EARLIER_VOTE, before.1, "§5.2", (Topic::Vote, describe_vote(before.0)));
+            self.add_line(
+                Priority::EARLIER_VOTE,
+                previous_vote.1,
+                "§5.2",
+                (Topic::Vote, describe_vote(previous_vote.0)),
+            );
             // If a node forgot its vote, the bug is where it forgot, not where it voted again.
-            match self.check_lost_vote(voter, term, before, pos) {
+            match self.check_lost_vote(voter, term, previous_vote, pos) {
                 true => {
                     self.add_line(Priority::LATER_VOTE, pos, "§5.2", (Topic::Vote, describe_vote(candidate)))
                 }
@@ -249,7 +264,7 @@ impl Explainer<'_> {
                     self.blame_at(pos, "§5.2", (Topic::Vote, describe_vote(candidate) + ", its second vote"))
                 }
             }
-            before = vote;
+            previous_vote = vote;
         }
     }
 
@@ -266,11 +281,11 @@ impl Explainer<'_> {
     }
 
     /// All votes cast, for the (node, term) pairs that pass the filter.
-    pub(super) fn collect_votes(&self, wanted: impl Fn((NodeId, Term)) -> bool) -> Votes {
+    pub(super) fn collect_votes(&self, is_wanted: impl Fn((NodeId, Term)) -> bool) -> Votes {
         let mut by_voter = Votes::new();
         for (pos, record) in self.records(0, usize::MAX) {
             let (voter, term) = (record.node, Term::from(record.term));
-            if !wanted((voter, term)) {
+            if !is_wanted((voter, term)) {
                 continue;
             }
             let candidate = match sent_kind(record.what) {
@@ -288,21 +303,27 @@ impl Explainer<'_> {
 
     /// Returns true if a node had lost its vote before this position of the trace, and explains how: it overwrote the
     /// vote with none, its term fell, or it crashed before the vote was stored.
-    fn check_lost_vote(&mut self, voter: NodeId, term: Term, vote: (NodeId, usize), second: usize) -> bool {
-        let (candidate, first) = vote;
-        let (from, to) = (self.recording.moment_before(first), self.recording.moment_after(second));
-        if self.report_disk_wipe(voter, first, second, &format!("its vote in term {term}"))
+    fn check_lost_vote(
+        &mut self,
+        voter: NodeId,
+        term: Term,
+        vote: (NodeId, usize),
+        second_pos: usize,
+    ) -> bool {
+        let (candidate, first_pos) = vote;
+        let (from, to) = (self.recording.moment_before(first_pos), self.recording.moment_after(second_pos));
+        if self.report_disk_wipe(voter, first_pos, second_pos, &format!("its vote in term {term}"))
             || self.check_vote_cleared(voter, term, from, to)
             || self.check_term_decrease(voter, from, to)
         {
             return true;
         }
         let crash = self
-            .records(first, second)
+            .records(first_pos, second_pos)
             .find(|(_, record)| record.node == voter && record.what == RecordKind::Crashed);
         let Some((crash, _)) = crash else { return false };
         let start = self
-            .records(crash, second)
+            .records(crash, second_pos)
             .find(|(_, record)| record.node == voter && record.what == RecordKind::Started);
         let recovered =
             self.recording.state(voter, self.recording.moment_after(start.map_or(crash, |(pos, _)| pos)));
@@ -327,19 +348,19 @@ impl Explainer<'_> {
             .history(voter)
             .first_where(0, |state| state.role == Role::Leader && state.term == term);
         let is_reported = !self.recording.evidence(Property::OneVoteATerm).is_empty();
-        let mattered = candidate != voter || elected_at.is_some() || is_reported;
-        if !self.check_ignored_disk_error(voter, first) && mattered {
+        let vote_matters = candidate != voter || elected_at.is_some() || is_reported;
+        if !self.check_ignored_disk_error(voter, first_pos) && vote_matters {
             let detail = if has_term { "without persisting the vote" } else { "before persisting it" };
             let text = (
                 Topic::Vote,
                 format!("{voter} votes for {} in term {term} {detail}", candidate_name(voter, candidate)),
             );
-            self.blame_at(first, "figure 2", text);
+            self.blame_at(first_pos, "figure 2", text);
         }
         true
     }
 
-    /// Returns true if a node replaced its stored vote by none within the same term.
+    /// Returns true, and blames the step, if a node cleared its durable votedFor within the same term.
     fn check_vote_cleared(&mut self, voter: NodeId, term: Term, from: Moment, to: Moment) -> bool {
         let recording = self.recording;
         let states =

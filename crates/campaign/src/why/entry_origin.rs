@@ -70,21 +70,24 @@ impl Explainer<'_> {
         pos: usize,
     ) {
         let recording = self.recording;
-        let covered = recording.state(node, moment).covered;
-        let text = match index <= covered {
-            true => format!("{} with a snapshot at index {covered}", self.describe_start(pos)),
+        let snapshot_index = recording.state(node, moment).covered;
+        let text = match index <= snapshot_index {
+            true => format!("{} with a snapshot at index {snapshot_index}", self.describe_start(pos)),
             false => format!("{} with {}", self.describe_start(pos), format_full_entry(index, entry)),
         };
-        let mut before = self
+        let mut previous_life = self
             .records(0, pos)
             .rev()
             .take_while(|(_, record)| !(record.node == node && record.what == RecordKind::Started));
-        let crash = before.find(|(_, record)| record.node == node && record.what == RecordKind::Crashed);
-        let torn =
+        let crash =
+            previous_life.find(|(_, record)| record.node == node && record.what == RecordKind::Crashed);
+        let crash_records =
             self.records(crash.map_or(pos, |(crash, _)| crash.saturating_sub(TORN_WRITE_LOOKBACK)), pos);
-        let torn = torn.into_iter().any(|(_, record)| record.node == node && record.what == RecordKind::Torn);
+        let is_torn = crash_records
+            .into_iter()
+            .any(|(_, record)| record.node == node && record.what == RecordKind::Torn);
         if recording.stored_entry(node, index, moment) != Some(entry) {
-            let reason = if torn { "recovered from the torn record" } else { "which is not on its disk" };
+            let reason = if is_torn { "recovered from the torn record" } else { "which is not on its disk" };
             let text = (Topic::Start, format!("{text}, {reason}"));
             return self.blame_step(node, moment, "figure 2", text);
         }
@@ -93,20 +96,21 @@ impl Explainer<'_> {
         };
         let before_crash = recording.moment_before(crash);
         let text = text + &self.describe_predecessor(node, index, (crash, moment));
-        if index <= covered {
+        if index <= snapshot_index {
             self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "§7", (Topic::Start, text));
-            self.enqueue(Claim::Wrote(node, covered, before_crash));
+            self.enqueue(Claim::Wrote(node, snapshot_index, before_crash));
         } else {
-            if let Some(removed) = self.unpersisted_truncation(node, index, entry, before_crash) {
-                let label = format_entry(index, entry);
-                let text = (Topic::Log, format!("{node} truncates {label} in memory but leaves it on disk"));
-                self.blame_step(node, removed, "§5.3", text);
+            if let Some(removed_at) = self.unpersisted_truncation(node, index, entry, before_crash) {
+                let entry_text = format_entry(index, entry);
+                let text =
+                    (Topic::Log, format!("{node} truncates {entry_text} in memory but leaves it on disk"));
+                self.blame_step(node, removed_at, "§5.3", text);
             }
             self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::Start, text));
         }
-        let written = self.written_before(node, index, entry, before_crash);
+        let written_at = self.written_before(node, index, entry, before_crash);
         let held_until_crash = recording.entry(node, index, before_crash) == Some(entry);
-        let until = if held_until_crash { Some(before_crash) } else { written };
+        let until = if held_until_crash { Some(before_crash) } else { written_at };
         until.into_iter().for_each(|moment| self.enqueue(Claim::Holds(node, index, moment)));
     }
 
@@ -119,9 +123,9 @@ impl Explainer<'_> {
         (crash, moment): (usize, Moment),
     ) -> String {
         let recording = self.recording;
-        let mismatch =
+        let is_log_mismatch =
             self.verdict.violations().next().is_some_and(|first| first.property == Property::LogMatching);
-        if !mismatch || index <= recording.state(node, moment).covered.max(1) {
+        if !is_log_mismatch || index <= recording.state(node, moment).covered.max(1) {
             return String::new();
         }
         let step = self.record(crash).step;
@@ -137,9 +141,9 @@ impl Explainer<'_> {
                 (Topic::Log, format!("{node} starts a log write{}", format_trigger(event))),
             );
         }
-        recording
-            .entry(node, index - 1, moment)
-            .map_or_else(String::new, |before| format!(" right after {}", format_entry(index - 1, before)))
+        recording.entry(node, index - 1, moment).map_or_else(String::new, |previous| {
+            format!(" right after {}", format_entry(index - 1, previous))
+        })
     }
 
     /// Returns the moment at which a node removed an entry from memory and accepted a message, while its disk kept the
@@ -156,9 +160,9 @@ impl Explainer<'_> {
         if memory.entry(index, before_crash) == Some(entry) || !recording.state(node, before_crash).up {
             return None;
         }
-        let written = self.written_before(node, index, entry, before_crash)?;
+        let written_at = self.written_before(node, index, entry, before_crash)?;
         let moment =
-            memory.lost_at(index, entry, written).filter(|moment| recording.state(node, *moment).up)?;
+            memory.lost_at(index, entry, written_at).filter(|moment| recording.state(node, *moment).up)?;
         let (step, _) = recording.moments()[moment].ended?;
         let accepted = recording.trace().step_records(step).any(|(_, record)| record.granted() == Some(true));
         (accepted && recording.stored_entry(node, index, moment) == Some(entry)).then_some(moment)
@@ -184,21 +188,21 @@ impl Explainer<'_> {
     ) {
         let Some(received) = self.append_at(pos) else { return };
         self.check_append(&received);
-        let ReceivedAppend { leader, term, last_index, sent, .. } = received;
-        let earlier = moment.saturating_sub(1);
-        let before = self.recording.entry(node, index, earlier);
+        let ReceivedAppend { leader, term, last_index, sent_at, .. } = received;
+        let previous_moment = moment.saturating_sub(1);
+        let old_entry = self.recording.entry(node, index, previous_moment);
         if index > last_index {
-            return if before == Some(entry) {
-                self.enqueue(Claim::Holds(node, index, earlier))
+            return if old_entry == Some(entry) {
+                self.enqueue(Claim::Holds(node, index, previous_moment))
             };
         }
-        match before.filter(|before| *before != entry) {
-            Some(before) => {
+        match old_entry.filter(|old_entry| *old_entry != entry) {
+            Some(old_entry) => {
                 let text = (
                     Topic::Log,
                     format!(
                         "{node} replaces {} with {leader}'s entry from term {}",
-                        format_entry(index, before),
+                        format_entry(index, old_entry),
                         entry.term
                     ),
                 );
@@ -213,6 +217,6 @@ impl Explainer<'_> {
             ),
         }
         self.enqueue(Claim::Led(leader, term));
-        self.enqueue(Claim::Holds(leader, index, sent));
+        self.enqueue(Claim::Holds(leader, index, sent_at));
     }
 }

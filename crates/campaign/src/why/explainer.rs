@@ -33,7 +33,7 @@ pub(super) enum Claim {
     Restored(NodeId, Index, Moment),
     /// The node wrote a snapshot up to the index, by this moment.
     Wrote(NodeId, Index, Moment),
-    /// A client was answered.
+    /// A client received a response to the command.
     Answered(Command),
 }
 
@@ -84,7 +84,7 @@ pub(super) struct Explainer<'a> {
     pub(super) recording: &'a Recording,
     pub(super) verdict: &'a Verdict,
     /// The entry that the explanation is about: some nodes hold it and others do not.
-    pub(super) contested: Option<(Index, Entry)>,
+    pub(super) contested_entry: Option<(Index, Entry)>,
     pub(super) lines: Vec<RankedLine>,
     /// Whether the failure depends on how the nodes measure time, so that clock faults matter.
     pub(super) depends_on_clocks: bool,
@@ -96,8 +96,9 @@ pub(super) struct Explainer<'a> {
     pub(super) false_acks: Vec<(usize, String)>,
     /// Caches `adopts_on_append`.
     pub(super) adopts_on_append_cache: OnceCell<bool>,
-    /// Cache `reports_entries` and `reports_acks`.
+    /// Caches `reports_entries`.
     pub(super) reports_entries_cache: OnceCell<bool>,
+    /// Caches `reports_acks`.
     pub(super) reports_acks_cache: OnceCell<bool>,
     pending: VecDeque<(u8, Claim)>,
     explained: BTreeSet<Claim>,
@@ -124,7 +125,7 @@ impl<'a> Explainer<'a> {
         Self {
             recording,
             verdict,
-            contested: None,
+            contested_entry: None,
             depends_on_clocks: false,
             configs_to_check: Vec::new(),
             stale_config_quorum: None,
@@ -333,8 +334,8 @@ impl<'a> Explainer<'a> {
     /// For the position at which a message arrived: its sender, and the end of the step that sent it. If that step
     /// never ended, the last moment before the message was sent.
     pub(super) fn send_moment(&self, arrival: usize) -> Option<(NodeId, Moment)> {
-        let sent = self.recording.trace().send_pos(arrival)?;
-        let record = &self.recording.trace().records()[sent];
+        let send_pos = self.recording.trace().send_pos(arrival)?;
+        let record = &self.recording.trace().records()[send_pos];
         let moment = self.recording.step_end(record.step, record.node);
         Some((record.node, moment))
     }

@@ -2,7 +2,7 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::{Explainer, RankedLine, Topic};
-use crate::why::format::{format_range, join_list, millis, pluralize};
+use crate::why::format::{format_millis, format_range, join_list, pluralize};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
@@ -10,7 +10,7 @@ use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
 /// A crash lists its unsynced writes if there are at most this many.
-const MAX_WRITES: u32 = 4;
+const MAX_LISTED_WRITES: u32 = 4;
 
 /// The rate of a correct clock, in parts per million.
 const NOMINAL_RATE: u32 = 1_000_000;
@@ -31,9 +31,9 @@ impl Explainer<'_> {
                 if self.record(first).what == RecordKind::Started {
                     self.add_faults_between(node, 0, first);
                 }
-                let successor =
+                let next_election =
                     lines.iter().find(|ranked| ranked.pos > last && ranked.topic == Topic::Election);
-                successor.into_iter().for_each(|ranked| self.add_leader_failure(node, last, ranked.pos));
+                next_election.into_iter().for_each(|ranked| self.add_leader_failure(node, last, ranked.pos));
                 self.add_disk_stall(node, last);
             }
             if self.depends_on_clocks {
@@ -146,7 +146,8 @@ impl Explainer<'_> {
             record.node == node && matches!(record.what, RecordKind::Resumed | RecordKind::Crashed)
         };
         let end = self.records(pos, usize::MAX).find(|(_, record)| ends_pause(record));
-        let duration = end.map_or_else(String::new, |(_, end)| format!(" for {}", millis(end.time - time)));
+        let duration =
+            end.map_or_else(String::new, |(_, end)| format!(" for {}", format_millis(end.time - time)));
         self.add_fault(pos, format!("{node} is paused{duration}"));
     }
 
@@ -205,8 +206,9 @@ impl Explainer<'_> {
         let TraceEvent::Crashed { survived, lost: lost @ 1.. } = record.event() else { return String::new() };
         let total = survived + lost;
         let node_records = self.records(0, crash).rev().filter(|(_, other)| other.node == record.node);
-        let writes =
-            node_records.filter_map(|(pos, _)| self.describe_write(pos)).take(total.min(MAX_WRITES) as usize);
+        let writes = node_records
+            .filter_map(|(pos, _)| self.describe_write(pos))
+            .take(total.min(MAX_LISTED_WRITES) as usize);
         let mut writes: Vec<String> = writes.collect();
         writes.reverse();
         let text = match survived {
@@ -215,7 +217,7 @@ impl Explainer<'_> {
         };
         // If all writes are lost, the restart shows what is missing, except for named values.
         let is_listed = survived > 0 || writes.iter().any(|write| write.contains('`'));
-        if !is_listed || total > MAX_WRITES {
+        if !is_listed || total > MAX_LISTED_WRITES {
             text
         } else if survived == 0 || !self.recording.keeps_write_order {
             format!("{text} ({})", join_list(writes))
@@ -245,13 +247,14 @@ impl Explainer<'_> {
     }
 
     /// The named values that the write at this position changes. The simulator logs each one before the write.
-    fn named_values(&self, write: usize) -> Vec<String> {
-        let node = self.record(write).node;
+    fn named_values(&self, write_pos: usize) -> Vec<String> {
+        let node = self.record(write_pos).node;
         let is_write = |record: &Record| {
             matches!(record.what, RecordKind::Wrote | RecordKind::WroteSnapshot | RecordKind::Started)
         };
-        let previous = self.records(0, write).rfind(|(_, record)| record.node == node && is_write(record));
-        let staged = previous.map_or(0, |(pos, _)| pos)..write;
+        let previous =
+            self.records(0, write_pos).rfind(|(_, record)| record.node == node && is_write(record));
+        let staged = previous.map_or(0, |(pos, _)| pos)..write_pos;
         let lines =
             self.recording.log().lines().filter(|line| line.at.node == node && staged.contains(&line.record));
         let changes = lines.filter_map(|line| line.text.strip_prefix("disk: next record "));

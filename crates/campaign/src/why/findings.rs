@@ -30,8 +30,9 @@ impl Explainer<'_> {
         let rules =
             [Self::blame_membership_change, Self::blame_election, Self::blame_snapshot, Self::blame_read];
         let mut pairs = evidence.iter().zip(evidence.iter().rev());
-        let blame =
-            pairs.find_map(|(item, other)| rules.iter().find_map(|rule| rule(self, pos, item.says, other)));
+        let blame = pairs.find_map(|(item, other_evidence)| {
+            rules.iter().find_map(|rule| rule(self, pos, item.says, other_evidence))
+        });
         let Some((section, topic, text)) = blame else { return false };
         if self.check_foreign_chunk(evidence) {
             self.add_line(Priority::SYMPTOM, pos, section, (topic, text));
@@ -62,19 +63,22 @@ impl Explainer<'_> {
         &mut self,
         pos: usize,
         statement: Statement,
-        other: &Evidence,
+        other_evidence: &Evidence,
     ) -> Option<Blame> {
         use Statement::{
             AcknowledgedMembers, ChangedMembers, CommittedMembers, DisjointQuorums, UsesOtherMembers,
         };
         let event = self.record(pos);
         let (node, moment) = (event.node, self.recording.step_end(event.step, event.node));
-        let (topic, text) = match (statement, other.says) {
+        let (topic, text) = match (statement, other_evidence.says) {
             (AcknowledgedMembers { members }, CommittedMembers { .. }) => {
                 if let Some((index, _)) = self.latest_config(node, Index::MAX, moment) {
                     self.add_config_append(node, index, moment);
                 }
-                (Topic::Other, format!("{node} reports the change to {members} as complete, but {other}"))
+                (
+                    Topic::Other,
+                    format!("{node} reports the change to {members} as complete, but {other_evidence}"),
+                )
             }
             (ChangedMembers { index, members, .. }, DisjointQuorums { previous, .. }) => {
                 let previous = self.describe_config(node, previous, moment);
@@ -85,7 +89,7 @@ impl Explainer<'_> {
                 (Topic::Log, text)
             }
             (UsesOtherMembers { members }, _) => {
-                let text = format!("{node} uses {members}{}, but {other}", format_trigger(event));
+                let text = format!("{node} uses {members}{}, but {other_evidence}", format_trigger(event));
                 return Some(("§6", Topic::Configuration, text));
             }
             _ => return None,
@@ -94,13 +98,19 @@ impl Explainer<'_> {
         Some(("§6", topic, text))
     }
 
-    fn blame_election(&mut self, pos: usize, statement: Statement, other: &Evidence) -> Option<Blame> {
+    fn blame_election(
+        &mut self,
+        pos: usize,
+        statement: Statement,
+        other_evidence: &Evidence,
+    ) -> Option<Blame> {
         use Statement::{PreVotesFrom, ReportedTransfer, SkippedPreVote, Stood, StoodOnStalePreVote};
         let (node, cause) = (self.record(pos).node, format_trigger(self.record(pos)));
-        let (term, reason) = match (statement, other.says) {
+        let (term, reason) = match (statement, other_evidence.says) {
             (ReportedTransfer { to }, _) => {
                 self.add_transfer_request(to, pos);
-                let text = format!("{node} reports the transfer to {to} as complete{cause}, but {other}");
+                let text =
+                    format!("{node} reports the transfer to {to} as complete{cause}, but {other_evidence}");
                 return Some(("thesis §3.10", Topic::Other, text));
             }
             (Stood { term }, PreVotesFrom { nodes, members }) => {
@@ -115,7 +125,7 @@ impl Explainer<'_> {
                 )
             }
             (Stood { term }, SkippedPreVote) => (term, "without a pre-vote".to_owned()),
-            (StoodOnStalePreVote { term, .. }, _) => (term, format!("requested before {other}")),
+            (StoodOnStalePreVote { term, .. }, _) => (term, format!("requested before {other_evidence}")),
             _ => return None,
         };
         self.check_stale_pre_vote(pos, term);
@@ -126,27 +136,33 @@ impl Explainer<'_> {
         ))
     }
 
-    fn blame_snapshot(&mut self, pos: usize, statement: Statement, other: &Evidence) -> Option<Blame> {
+    fn blame_snapshot(
+        &mut self,
+        pos: usize,
+        statement: Statement,
+        other_evidence: &Evidence,
+    ) -> Option<Blame> {
         use Statement::{MembersAt, MissingChunk, RestoresSnapshot, SnapshotMembers, StoredChunk};
         let Record { node, step, .. } = *self.record(pos);
-        match (statement, other.says) {
+        match (statement, other_evidence.says) {
             (SnapshotMembers { index, members }, MembersAt { .. }) => {
                 let moment = self.recording.step_end(step, node);
-                let entries = [index, Index::MAX].map(|last| self.latest_config(node, last, moment));
+                let entries =
+                    [index, Index::MAX].map(|max_index| self.latest_config(node, max_index, moment));
                 entries
                     .into_iter()
                     .flatten()
-                    .for_each(|(entry, _)| self.add_config_append(node, entry, moment));
+                    .for_each(|(config_index, _)| self.add_config_append(node, config_index, moment));
                 Some((
                     "§7",
                     Topic::Snapshot,
-                    format!("{node} writes a snapshot at index {index} with {members}, but {other}"),
+                    format!("{node} writes a snapshot at index {index} with {members}, but {other_evidence}"),
                 ))
             }
             (RestoresSnapshot { index }, MissingChunk { .. } | StoredChunk { .. }) => {
-                let earlier = self.records(0, pos + 1).rev();
-                let chunks =
-                    earlier.filter(|(_, record)| record.node == node && receives(record, "InstallSnapshot"));
+                let earlier_records = self.records(0, pos + 1).rev();
+                let chunks = earlier_records
+                    .filter(|(_, record)| record.node == node && receives(record, "InstallSnapshot"));
                 for (arrival, chunk) in chunks.take(CHUNKS_SHOWN) {
                     let text = format!("{node} receives {}'s {}", chunk.peer, format_message(chunk));
                     self.add_line(Priority::SNAPSHOT_CHUNK, arrival, "", (Topic::Start, text));
@@ -154,14 +170,14 @@ impl Explainer<'_> {
                 Some((
                     "figure 13",
                     Topic::Snapshot,
-                    format!("{node} restores a snapshot at index {index}, although {other}"),
+                    format!("{node} restores a snapshot at index {index}, although {other_evidence}"),
                 ))
             }
             _ => None,
         }
     }
 
-    fn blame_read(&mut self, pos: usize, statement: Statement, other: &Evidence) -> Option<Blame> {
+    fn blame_read(&mut self, pos: usize, statement: Statement, other_evidence: &Evidence) -> Option<Blame> {
         use Statement::{ServedAfterTimeoutNow, ServedUnconfirmed, ServedWithoutLease};
         let node = self.record(pos).node;
         let describe_confirmations = |nodes, members| {
@@ -183,7 +199,7 @@ impl Explainer<'_> {
                 ),
             ),
             ServedAfterTimeoutNow { command } => {
-                (command, "thesis §6.4.1", format!("with no quorum check, although {other}"))
+                (command, "thesis §6.4.1", format!("with no quorum check, although {other_evidence}"))
             }
             _ => return None,
         };

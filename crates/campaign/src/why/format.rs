@@ -43,16 +43,16 @@ pub(super) fn comma_separated(set: u64) -> String {
 }
 
 /// Why these nodes are not a quorum, such as `1 of 3 voters, n4 not voting`.
-pub(super) fn format_shortfall(members: Membership, agreed: u64) -> String {
-    let share = |set: u64| format!("{} of {}", (agreed & set).count_ones(), set.count_ones());
+pub(super) fn format_shortfall(members: Membership, supporters: u64) -> String {
+    let format_count = |set: u64| format!("{} of {}", (supporters & set).count_ones(), set.count_ones());
     let (old, new) = (members.outgoing, members.voters);
     let counts = match members.is_joint() {
-        true => format!("{} old voters and {} new voters", share(old), share(new)),
-        false => format!("{} voters", share(new)),
+        true => format!("{} old voters and {} new voters", format_count(old), format_count(new)),
+        false => format!("{} voters", format_count(new)),
     };
-    match agreed & !(old | new) {
+    match supporters & !(old | new) {
         0 => counts,
-        others => format!("{counts}, {} not voting", format_nodes(others)),
+        non_voters => format!("{counts}, {} not voting", format_nodes(non_voters)),
     }
 }
 
@@ -92,7 +92,7 @@ pub(super) fn pluralize(number: u64, singular: &str, plural: &str) -> String {
 }
 
 /// A duration in whole milliseconds.
-pub(super) fn millis(nanos: Nanos) -> String {
+pub(super) fn format_millis(nanos: Nanos) -> String {
     format!("{}ms", nanos / NANOS_PER_MILLI)
 }
 
@@ -118,23 +118,23 @@ pub(super) fn message_name(record: &Record) -> String {
 
 /// The message in a record with its fields, such as `AppendEntries (term 2, entries 3-4)`.
 pub(super) fn format_message(record: &Record) -> String {
-    let (term, last) = (record.term, record.event().log_index());
+    let (term, last_index) = (record.term, record.event().log_index());
     let fields = match record.event().payload() {
         Some(Payload::AppendEntries { entries: 0, .. }) => {
-            return format!("heartbeat (term {term}, prevLogIndex {last})");
+            return format!("heartbeat (term {term}, prevLogIndex {last_index})");
         }
         Some(Payload::AppendEntries { prev_log_index, .. }) => {
-            format!(", {}", format_range(Index::from(prev_log_index) + 1, last))
+            format!(", {}", format_range(Index::from(prev_log_index) + 1, last_index))
         }
         // The trace cannot tell index 0 from an index that the system omits.
         Some(Payload::AppendEntriesReply { success: Some(true), match_index: 0 }) => {
             return format!("ack (term {term})");
         }
         Some(Payload::AppendEntriesReply { success: Some(true), .. }) => {
-            return format!("ack (term {term}, index {last})");
+            return format!("ack (term {term}, index {last_index})");
         }
-        Some(Payload::InstallSnapshot { piece: 0, .. }) => format!(", index {last}"),
-        Some(Payload::InstallSnapshot { piece, .. }) => format!(", index {last}, chunk {piece}"),
+        Some(Payload::InstallSnapshot { piece: 0, .. }) => format!(", index {last_index}"),
+        Some(Payload::InstallSnapshot { piece: chunk, .. }) => format!(", index {last_index}, chunk {chunk}"),
         _ if is_granted(record) => ", granted".to_owned(),
         _ => record.granted().map_or("", |_| ", rejected").to_owned(),
     };

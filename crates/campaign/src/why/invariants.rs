@@ -2,7 +2,9 @@
 
 use crate::recording::indexed_trace::received_kind;
 use crate::why::explainer::{Claim, Explainer, Topic};
-use crate::why::format::{format_log_end, format_nodes, format_shortfall, format_trigger, millis, role_name};
+use crate::why::format::{
+    format_log_end, format_millis, format_nodes, format_shortfall, format_trigger, role_name,
+};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::finding::Finding;
@@ -19,10 +21,10 @@ impl Explainer<'_> {
         let evidence = self.recording.evidence(finding.property);
         // A removed leader should have stepped down when it learned of its removal.
         let at = match evidence {
-            [learned, Evidence { says: Statement::Leads { .. }, .. }]
+            [removal_learned, Evidence { says: Statement::Leads { .. }, .. }]
                 if finding.property == Property::OnlyVotersLead =>
             {
-                learned.at
+                removal_learned.at
             }
             _ => finding.at,
         };
@@ -62,7 +64,7 @@ impl Explainer<'_> {
         }
     }
 
-    fn trigger_at(&self, at: At) -> String {
+    fn describe_trigger_at(&self, at: At) -> String {
         self.recording
             .trace()
             .step_start(at.step)
@@ -82,7 +84,7 @@ impl Explainer<'_> {
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
     fn index_violation(&self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
-        let (node, cause) = (at.node, self.trigger_at(at));
+        let (node, cause) = (at.node, self.describe_trigger_at(at));
         let text = match (evidence.first()?.says, evidence.last()?.says) {
             (CommitIndex { index: from }, CommitIndex { index }) => {
                 format!("{node} lowers commitIndex from {from} to {index}{cause}")
@@ -90,9 +92,9 @@ impl Explainer<'_> {
             (MatchIndex { index: from, .. }, MatchIndex { index, peer, .. }) => {
                 format!("{node} lowers matchIndex for {peer} from {from} to {index}{cause}")
             }
-            (MatchIndex { index: matched, .. }, NextIndex { index, peer, .. }) => {
+            (MatchIndex { index: match_index, .. }, NextIndex { index, peer, .. }) => {
                 format!(
-                    "{node} sets nextIndex for {peer} to {index}{cause}, although matchIndex is {matched}"
+                    "{node} sets nextIndex for {peer} to {index}{cause}, although matchIndex is {match_index}"
                 )
             }
             _ => return None,
@@ -106,10 +108,10 @@ impl Explainer<'_> {
         let (first, last, node) = (evidence.first()?, evidence.last()?, at.node);
         let text = match (first.says, last.says) {
             (_, Statement::Changed(changed)) => {
-                format!("{node} {}{}", describe_change(changed), self.trigger_at(at))
+                format!("{node} {}{}", describe_change(changed), self.describe_trigger_at(at))
             }
             (
-                AskedWithLog { term: candidate_term, index: last },
+                AskedWithLog { term: candidate_term, index: last_index },
                 PreVotedWithLog { candidate, term, index },
             ) => {
                 self.add_context(
@@ -117,7 +119,7 @@ impl Explainer<'_> {
                     Topic::Vote,
                     format!(
                         "{candidate} requests pre-votes; its log {}",
-                        format_log_end((last, candidate_term))
+                        format_log_end((last_index, candidate_term))
                     ),
                 );
                 format!(
@@ -125,7 +127,10 @@ impl Explainer<'_> {
                     format_log_end((index, term))
                 )
             }
-            (Heard { leader, term }, PreVotedSoon { candidate, after } | VotedSoon { candidate, after }) => {
+            (
+                Heard { leader, term },
+                PreVotedSoon { candidate, after: elapsed } | VotedSoon { candidate, after: elapsed },
+            ) => {
                 self.depends_on_clocks = true;
                 self.add_context(
                     first.at,
@@ -136,7 +141,7 @@ impl Explainer<'_> {
                 format!(
                     "{node} grants {candidate} a {vote} {} after hearing from its leader, before \
                  the min election timeout has passed on its clock",
-                    millis(after)
+                    format_millis(elapsed)
                 )
             }
             _ => return None,
@@ -149,22 +154,22 @@ impl Explainer<'_> {
         use Statement::{HandsOver, LastHeard, LeadsUnheard, LeadsWithLog, StandsForOldLeader};
         let (first, node) = (evidence.first()?, at.node);
         let text = match (first.says, evidence.last()?.says) {
-            (earlier, LeadsUnheard { term, waited, promised, .. }) => {
+            (first_statement, LeadsUnheard { term, waited, promised: limit, .. }) => {
                 self.depends_on_clocks = true;
                 self.enqueue(Claim::Led(node, term));
                 let senders = self.senders_between(first.at, at);
-                if let LastHeard { peer, .. } = earlier {
-                    let last = match senders & peer.bit() {
+                if let LastHeard { peer, .. } = first_statement {
+                    let suffix = match senders & peer.bit() {
                         0 => " for the last time",
                         _ => "; its later messages do not count for CheckQuorum",
                     };
-                    self.add_context(first.at, Topic::Other, format!("{node} hears from {peer}{last}"));
+                    self.add_context(first.at, Topic::Other, format!("{node} hears from {peer}{suffix}"));
                 }
                 let members = self.recording.state(node, self.recording.step_end(at.step, node)).members;
                 self.configs_to_check.push((node, self.recording.step_end(at.step, node)));
                 self.node_ids()
                     .for_each(|peer| self.add_outage(peer, self.recording.step_end(at.step, node)));
-                let heard = match senders {
+                let senders_text = match senders {
                     0 => "no other node".to_owned(),
                     peers if self.is_quorum(QuorumKind::Read, members, peers | node.bit()) => {
                         "no quorum of its followers".to_owned()
@@ -176,16 +181,16 @@ impl Explainer<'_> {
                     ),
                 };
                 format!(
-                    "{node} does not step down after hearing from {heard} for {} (limit {}; {members})",
-                    millis(waited),
-                    millis(promised)
+                    "{node} does not step down after hearing from {senders_text} for {} (limit {}; {members})",
+                    format_millis(waited),
+                    format_millis(limit)
                 )
             }
-            (LeadsWithLog { term, last }, HandsOver { to, matches }) => {
+            (LeadsWithLog { term, last: last_index }, HandsOver { to, matches: match_index }) => {
                 self.enqueue(Claim::Led(node, term));
                 let text = format!(
                     "{node} sends TimeoutNow to transfer target {to} before it has caught up \
-                 (matchIndex {matches}, last index {last})"
+                 (matchIndex {match_index}, last index {last_index})"
                 );
                 return Some((Topic::Transfer, text));
             }
@@ -212,7 +217,7 @@ impl Explainer<'_> {
             format!("{node} is {status} in its committed configuration ({members})")
         };
         Some(match (first.says, last.says) {
-            (ChangedMembers { index, members, .. }, HadCommittedOnly { index: commit }) => {
+            (ChangedMembers { index, members, .. }, HadCommittedOnly { index: commit_index }) => {
                 let pending = self.latest_config(node, index - 1, moment);
                 pending.into_iter().for_each(|(index, _)| self.enqueue(Claim::Holds(node, index, moment)));
                 let pending = pending
@@ -221,7 +226,7 @@ impl Explainer<'_> {
                     Topic::Log,
                     format!(
                         "{node} appends entry {index} ({members}) before the previous \
-                 configuration{pending} is committed (commitIndex {commit})"
+                 configuration{pending} is committed (commitIndex {commit_index})"
                     ),
                 )
             }
@@ -246,7 +251,7 @@ impl Explainer<'_> {
                     Topic::Vote,
                     format!(
                         "{node} starts an election for term {term}{}, although it is not a voter",
-                        self.trigger_at(at)
+                        self.describe_trigger_at(at)
                     ),
                 )
             }
@@ -254,11 +259,11 @@ impl Explainer<'_> {
             (_, ReturnsToMembers { members, from, index }) => {
                 self.enqueue(Claim::Holds(node, index, moment));
                 let state = self.recording.state(node, moment);
-                let after = self.snapshot_note(at);
+                let snapshot_text = self.snapshot_note(at);
                 (
                     Topic::Other,
                     format!(
-                        "{node} reverts to {members} as {} in term {}{after}, ignoring entry {index} in its \
+                        "{node} reverts to {members} as {} in term {}{snapshot_text}, ignoring entry {index} in its \
                  log ({from}; commitIndex {})",
                         role_name(state.role),
                         state.term,
@@ -300,7 +305,7 @@ fn describe_change(changed: Changed) -> String {
     match changed {
         Changed::Term { from, to } => format!("moves from term {from} to term {to}"),
         Changed::Role { from, to } => format!("changes from {} to {}", role_name(from), role_name(to)),
-        Changed::Log { last } => format!("changes its log (last index {last})"),
+        Changed::Log { last: last_index } => format!("changes its log (last index {last_index})"),
         Changed::HardState { term, vote: Some(vote) } => {
             format!("persists term {term} and a vote for {vote}")
         }

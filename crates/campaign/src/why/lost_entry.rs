@@ -16,12 +16,14 @@ impl Explainer<'_> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events may remove entries")]
     pub(super) fn explain_lost_entry(&mut self, node: NodeId, index: Index, after: Moment) {
         let recording = self.recording;
-        let contested =
-            self.contested.filter(|(contested_index, _)| *contested_index == index).map(|(_, entry)| entry);
+        let contested = self
+            .contested_entry
+            .filter(|(contested_index, _)| *contested_index == index)
+            .map(|(_, entry)| entry);
         let entry = recording.entry(node, index, after);
         let Some(entry) = contested.or(entry) else { return };
         let memory = &recording.history(node).memory;
-        let Some(after) = self.first_held(node, index, entry, after) else { return };
+        let Some(after) = self.first_moment_with_entry(node, index, entry, after) else { return };
         let Some(moment) = memory.lost_at(index, entry, after) else { return };
         if !recording.state(node, moment).up {
             return self.explain_crash_loss(node, index, entry, moment);
@@ -40,7 +42,13 @@ impl Explainer<'_> {
     }
 
     /// The first moment, from `after` on, at which the node held this entry at the index.
-    fn first_held(&self, node: NodeId, index: Index, entry: Entry, after: Moment) -> Option<Moment> {
+    fn first_moment_with_entry(
+        &self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        after: Moment,
+    ) -> Option<Moment> {
         let memory = &self.recording.history(node).memory;
         if memory.entry(index, after) == Some(entry) {
             return Some(after);
@@ -54,7 +62,7 @@ impl Explainer<'_> {
     /// Explains an entry that was removed by a leader's AppendEntries.
     fn explain_overwrite(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment, pos: usize) {
         let Some(received) = self.append_at(pos) else { return };
-        let ReceivedAppend { leader, term, sent, .. } = received;
+        let ReceivedAppend { leader, term, sent_at, .. } = received;
         let before = self.recording.state(node, moment.saturating_sub(1));
         if before.role == Role::Leader && before.term == term {
             let text = (
@@ -83,7 +91,7 @@ impl Explainer<'_> {
         };
         self.add_step_line(Priority::LOST_ENTRY, node, moment, "§5.3", (Topic::Log, text));
         self.enqueue(Claim::Led(leader, term));
-        self.enqueue(Claim::Holds(leader, index, sent));
+        self.enqueue(Claim::Holds(leader, index, sent_at));
     }
 
     /// Explains an entry lost in a crash. After a restart, a node has only what was on its disk.
@@ -97,15 +105,15 @@ impl Explainer<'_> {
         if restart.is_some_and(|start| recording.entry(node, index, start) == Some(entry)) {
             return self.enqueue(Claim::Lost(node, index, recovered_at));
         }
-        let label = format_entry(index, entry);
-        let wiped = RecordKind::Disk(DiskState::Wiped);
+        let entry_text = format_entry(index, entry);
+        let wipe_kind = RecordKind::Disk(DiskState::Wiped);
         let until = recording.trace_len(recovered_at);
-        let wiped = self
+        let wipe = self
             .records(recording.trace_len(moment.saturating_sub(1)), until)
-            .find(|(_, record)| record.node == node && record.what == wiped);
-        let before = recording.stored_entry(node, index, moment.saturating_sub(1));
-        if let Some((pos, _)) = wiped {
-            self.report_disk_wipe(node, pos, until, &label);
+            .find(|(_, record)| record.node == node && record.what == wipe_kind);
+        let durable_before = recording.stored_entry(node, index, moment.saturating_sub(1));
+        if let Some((pos, _)) = wipe {
+            self.report_disk_wipe(node, pos, until, &entry_text);
         } else if recording.stored_entry(node, index, recovered_at) == Some(entry) {
             if let Some(start) = restart.filter(|start| recording.step_event(node, *start).is_some()) {
                 let recovered = format_optional_entry(index, recording.entry(node, index, start));
@@ -113,20 +121,27 @@ impl Explainer<'_> {
                     node,
                     start,
                     "figure 2",
-                    (Topic::Start, format!("{node} restarts with {recovered}, although {label} is on disk")),
+                    (
+                        Topic::Start,
+                        format!("{node} restarts with {recovered}, although {entry_text} is on disk"),
+                    ),
                 );
             }
         } else if let Some(crash) =
             self.last_record(node, RecordKind::Crashed, 0, recording.trace_len(moment))
         {
-            if before == Some(entry) {
+            if durable_before == Some(entry) {
                 let text = format!(
-                    "{node} crashes{}; {label} was durable but is no longer on disk",
+                    "{node} crashes{}; {entry_text} was durable but is no longer on disk",
                     self.describe_lost_writes(crash)
                 );
                 self.blame_at(crash, "figure 2", (Topic::Crash, text));
             } else {
-                self.add_crash(Priority::LOST_ENTRY, crash, Some(&format!("{label}, which is not durable")));
+                self.add_crash(
+                    Priority::LOST_ENTRY,
+                    crash,
+                    Some(&format!("{entry_text}, which is not durable")),
+                );
             }
         }
     }

@@ -11,8 +11,8 @@
 //! |---|---|
 //! | a node led a term, a node voted | `elections` |
 //! | a node considered an index committed | `committed`, `durability` |
-//! | a log holds an entry, or no longer holds it | `entry_origin`, `lost` |
-//! | a node handled an AppendEntries | `received` |
+//! | a log holds an entry, or no longer holds it | `entry_origin`, `lost_entry` |
+//! | a node handled an AppendEntries | `append_entries` |
 //! | a node applied an entry, a client was answered | `applied`, `clients`, `reads` |
 //! | a node sent what it had not persisted | `persistence` |
 //! | a node used a configuration | `membership` |
@@ -23,10 +23,11 @@
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress, or misses an expectation | `liveness` |
 //!
-//! `roots` chooses the first claims and `slice` works through them. `invariants` adds violated protocol
-//! invariants. `selection` merges and orders the lines, with the faults that `faults` and `network` find
-//! relevant. `reported` knows which message fields the system omits, and `quorums` which quorum sizes it
-//! declares. `format` turns values into text. `priority` ranks the kinds of lines.
+//! `roots` chooses the first claims and `explainer` works through them. `invariants` adds violated
+//! protocol invariants. `selection` merges and orders the lines, with the faults that `faults` and
+//! `network` find relevant. `reported_fields` knows which message fields the system omits, and
+//! `quorums` which quorum sizes it declares. `format` turns values into text. `priority` ranks the
+//! kinds of lines.
 
 mod append_entries;
 mod applied;

@@ -2,7 +2,9 @@
 
 use crate::recording::indexed_trace::{begins_step, received_kind};
 use crate::why::explainer::{Explainer, RankedLine, Topic};
-use crate::why::format::{comma_separated, format_message, format_nodes, join_list, message_name, millis};
+use crate::why::format::{
+    comma_separated, format_message, format_millis, format_nodes, join_list, message_name,
+};
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Role;
@@ -22,7 +24,7 @@ impl Explainer<'_> {
             }
             let is_leader = |moment| self.recording.state(node, moment).role == Role::Leader;
             if ranked.topic == Topic::Election {
-                // Why the new leader no longer heard from its predecessors.
+                // Lost messages explain why the new leader stopped hearing from earlier leaders.
                 let by_leader = |pos: &usize| {
                     failed_link(self.record(*pos)).is_some_and(|(from, _)| {
                         self.recording.state(from, self.recording.moment_after(*pos)).role == Role::Leader
@@ -34,7 +36,7 @@ impl Explainer<'_> {
             } else if is_leader(self.recording.moment_before(ranked.pos)) {
                 leaders |= node.bit();
                 if ranked.topic == Topic::Read || ranked.line.broken && self.depends_on_clocks {
-                    // Why the leader was out of touch.
+                    // Lost messages in either direction explain why the leader was cut off.
                     losses.extend(self.undelivered(node.bit(), u64::MAX, ranked.pos));
                     losses.extend(self.undelivered(u64::MAX, node.bit(), ranked.pos));
                 }
@@ -65,29 +67,30 @@ impl Explainer<'_> {
 
     /// Adds one line for each partition that cut these messages, and one for each sender of the others.
     pub(super) fn add_message_losses(&mut self, positions: BTreeSet<usize>) {
-        let mut cut = BTreeMap::new();
+        let mut cut_links = BTreeMap::new();
         let mut dropped: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
         for pos in positions {
             let record = self.record(pos);
             let Some(link) = failed_link(record) else { continue };
             if matches!(record.what, RecordKind::Cut(_) | RecordKind::Severed(_)) {
-                cut.entry(link).or_insert(pos);
+                cut_links.entry(link).or_insert(pos);
             } else {
                 let outcome = if matches!(record.what, RecordKind::Held(_)) { "delayed" } else { "dropped" };
                 dropped.entry((link.0, outcome)).or_default().push(pos);
             }
         }
-        for (link, pos) in cut {
+        for (link, pos) in cut_links {
             let mut links = LinkState::after(&self.recording.trace().records()[..pos]);
-            let cause =
-                links.partitions().find(|(_, partition)| partition.cut_links().any(|cut| cut == link));
+            let cause = links
+                .partitions()
+                .find(|(_, partition)| partition.cut_links().any(|other_link| other_link == link));
             let Some((start, partition)) = cause else { continue };
             let healed = self.records(pos, usize::MAX).find(|(pos, record)| {
                 links.apply(*pos, record);
                 links.partitions().all(|(other, _)| other != start)
             });
             let duration =
-                healed.map(|(_, end)| format!(" for {}", millis(end.time - self.record(start).time)));
+                healed.map(|(_, end)| format!(" for {}", format_millis(end.time - self.record(start).time)));
             self.add_fault(start, describe_partition(partition) + &duration.unwrap_or_default());
         }
         for ((from, outcome), positions) in dropped {
@@ -101,31 +104,32 @@ impl Explainer<'_> {
         }
     }
 
-    /// Adds the sending of the message that arrives here, if it is a duplicate, was overtaken by a later one, or
-    /// took longer than an election timeout.
+    /// Adds a line at the send of the message that arrives at this position, if it is a duplicate, was
+    /// overtaken by a later one, or took longer than an election timeout.
     fn add_late_message(&mut self, arrival: usize) {
         let trace = self.recording.trace();
-        let Some(sent) = trace.send_pos(arrival) else { return };
+        let Some(send_pos) = trace.send_pos(arrival) else { return };
         let record = self.record(arrival);
         let (from, to) = (record.peer, record.node);
-        let on_link = self.records(sent, arrival).filter(|(_, other)| (other.peer, other.node) == (from, to));
-        let earlier: Vec<usize> = on_link.filter_map(|(pos, _)| trace.send_pos(pos)).collect();
-        let delay = record.time - self.record(sent).time;
-        let is_identical = |other: &Record| other == self.record(sent);
+        let on_link =
+            self.records(send_pos, arrival).filter(|(_, other)| (other.peer, other.node) == (from, to));
+        let delivered_sends: Vec<usize> = on_link.filter_map(|(pos, _)| trace.send_pos(pos)).collect();
+        let delay = record.time - self.record(send_pos).time;
+        let is_identical = |other: &Record| other == self.record(send_pos);
         let sent_once =
             trace.step_records(record.cause).filter(|(_, other)| is_identical(other)).count() == 1;
-        let outcome = if sent_once && earlier.contains(&sent) {
+        let outcome = if sent_once && delivered_sends.contains(&send_pos) {
             "is duplicated".to_owned()
-        } else if earlier.iter().any(|other| *other > sent) {
+        } else if delivered_sends.iter().any(|other| *other > send_pos) {
             "is delayed and arrives out of order".to_owned()
         } else if delay > self.recording.election_timeout_min() {
-            format!("is delayed by {}", millis(delay))
+            format!("is delayed by {}", format_millis(delay))
         } else {
             return;
         };
         self.add_line(
             Priority::LATE_MESSAGE,
-            sent,
+            send_pos,
             "",
             (Topic::Network, format!("{from}'s {} to {to} {outcome}", message_name(record))),
         );

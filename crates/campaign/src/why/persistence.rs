@@ -1,4 +1,4 @@
-//! Explains a message that promised something that was not durable (figure 2).
+//! Explains a message that was sent before the state it depends on was durable (figure 2).
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::sent_kind;
@@ -31,21 +31,21 @@ impl Explainer<'_> {
     pub(super) fn describe_premature_message(&mut self, pos: usize) -> Option<(Topic, String)> {
         let evidence = self.recording.evidence(Property::PersistBeforeSend);
         let Record { node, step, .. } = *self.record(pos);
-        let mut disk = None;
-        let mut sent = None;
+        let mut hard_state = None;
+        let mut message = None;
         for item in evidence {
             if let Statement::Acknowledged { index, to } = item.says {
                 return Some((Topic::Log, self.describe_premature_ack(pos, index, to)));
             } else if let Statement::DiskHolds { term, vote } = item.says {
-                disk = Some((term, vote));
+                hard_state = Some((term, vote));
             } else if let Statement::Sent { kind, term, to } = item.says {
-                sent = Some((kind, term, to));
+                message = Some((kind, term, to));
             } else if let Statement::Voted { candidate, term } = item.says {
                 let kind = if candidate == node { Kind::RequestVote } else { Kind::RequestVoteReply };
-                sent = Some((kind, term, candidate));
+                message = Some((kind, term, candidate));
             }
         }
-        let ((kind, term, to), (stored, vote)) = sent.zip(disk)?;
+        let ((kind, term, to), (stored_term, vote)) = message.zip(hard_state)?;
         let is_grant = |(_, record): (usize, &Record)| {
             sent_kind(record.what).is_some() && record.granted() == Some(true)
         };
@@ -64,15 +64,15 @@ impl Explainer<'_> {
             format!("replies to {to}'s InstallSnapshot from term {term}")
         } else {
             let text = format!(
-                "{node} sends {} to {to} before persisting term {term} (on disk: term {stored})",
+                "{node} sends {} to {to} before persisting term {term} (on disk: term {stored_term})",
                 kind.name()
             );
             return Some((Topic::Other, text));
         };
         let vote =
             vote.map_or("no vote".to_owned(), |vote| format!("vote for {}", candidate_name(node, vote)));
-        let timing = if stored < term { "before persisting it" } else { "without persisting the vote" };
-        Some((Topic::Vote, format!("{node} {action} {timing} (on disk: term {stored}, {vote})")))
+        let timing = if stored_term < term { "before persisting it" } else { "without persisting the vote" };
+        Some((Topic::Vote, format!("{node} {action} {timing} (on disk: term {stored_term}, {vote})")))
     }
 
     /// Describes an ack of an index that is not durable, in the step that begins at this position.
@@ -111,13 +111,13 @@ impl Explainer<'_> {
     /// If an fsync completes at this position, reports a write of the index that it does not cover.
     pub(super) fn report_write_during_fsync(&mut self, pos: usize, index: Index) {
         let Record { node, cause, what: kind, .. } = *self.record(pos);
-        let Some((began, _)) =
+        let Some((fsync_pos, _)) =
             self.recording.trace().step_start(cause).filter(|_| kind == RecordKind::Durable)
         else {
             return;
         };
-        for (write, record) in
-            self.records(began, pos).filter(|(_, record)| record.node == node && record.step > cause)
+        for (write_pos, record) in
+            self.records(fsync_pos, pos).filter(|(_, record)| record.node == node && record.step > cause)
         {
             let TraceEvent::Wrote { from: Some(from), entries: count, .. } = record.event() else { continue };
             let range = Index::from(from)..Index::from(from) + Index::from(count);
@@ -125,7 +125,7 @@ impl Explainer<'_> {
                 let written = format_range(range.start, range.end - 1);
                 self.add_line(
                     Priority::OVERLAPPING_WRITE,
-                    write,
+                    write_pos,
                     "",
                     (Topic::Log, format!("{node} writes {written} while an earlier fsync is in progress")),
                 );
@@ -141,13 +141,13 @@ impl Explainer<'_> {
         let now = recording.step_end(step, node);
         let term = recording.state(node, now).term;
         let is_same_term = |moment: &Moment| recording.state(node, *moment).term == term;
-        let entered =
+        let entered_at =
             self.steps_of(node).rev().skip_while(|moment| *moment > now).take_while(is_same_term).last();
-        let Some(entered) = entered.filter(|entered| *entered < now) else { return };
-        let stored = recording.state(node, entered).stored_term;
-        if stored < term {
-            let text = format!("{node} moves to term {term}, with term {stored} still on disk");
-            self.add_step_line(Priority::UNPERSISTED_STATE, node, entered, "figure 2", text);
+        let Some(entered_at) = entered_at.filter(|entered_at| *entered_at < now) else { return };
+        let stored_term = recording.state(node, entered_at).stored_term;
+        if stored_term < term {
+            let text = format!("{node} moves to term {term}, with term {stored_term} still on disk");
+            self.add_step_line(Priority::UNPERSISTED_STATE, node, entered_at, "figure 2", text);
         }
     }
 
@@ -160,7 +160,7 @@ impl Explainer<'_> {
         };
         let moment = self.recording.step_end(record.step, node);
         let state = self.recording.state(node, moment);
-        let (last_index, stored) = (state.last_index, record.event().log_index());
+        let (last_index, stored_index) = (state.last_index, record.event().log_index());
         // What the first step writes, for example to bootstrap the node, was not recovered.
         let writes = || {
             self.recording
@@ -177,12 +177,12 @@ impl Explainer<'_> {
                 "{node} recovers term {}, but the last intact record on disk has term {}",
                 state.term, state.stored_term
             )
-        } else if last_index > stored
+        } else if last_index > stored_index
             && !writes_log
             && self.recording.stored_entry(node, last_index, moment).is_none()
         {
             format!(
-                "{node} recovers a log up to index {last_index}, but only {stored} entries are intact on disk"
+                "{node} recovers a log up to index {last_index}, but only {stored_index} entries are intact on disk"
             )
         } else {
             return false;
@@ -202,11 +202,11 @@ impl Explainer<'_> {
             .rfind(|(_, record)| is_on_node(record) && record.what == RecordKind::Started);
         let since = start.map_or(0, |(pos, _)| pos);
         let is_failure = |record: &Record| is_on_node(record) && record.what == RecordKind::Failed;
-        let Some((failure, _)) = self.records(since, pos).rfind(|(_, record)| is_failure(record)) else {
+        let Some((failure_pos, _)) = self.records(since, pos).rfind(|(_, record)| is_failure(record)) else {
             return false;
         };
         let text = (Topic::Start, format!("{node}'s disk write fails; {node} ignores the error"));
-        self.blame_at(failure, "figure 2", text);
+        self.blame_at(failure_pos, "figure 2", text);
         true
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn weight(priority: Option<Priority>, depth: u8) -> u8 {
     }
 }
 
-/// What keeps the cluster from making progress, and what the violation itself consists of.
+/// What keeps the cluster from making progress, and the symptoms of the violation itself.
 impl Priority {
     /// The point at which an expectation was missed.
     pub(super) const UNMET_EXPECTATION: Self = Self(230);
@@ -70,7 +70,7 @@ impl Priority {
     pub(super) const MISLEADING_ACK: Self = Self(170);
     /// A violated protocol invariant whose step is not blamed.
     pub(super) const INVARIANT_VIOLATION: Self = Self(150);
-    /// The elections or pre-votes that a node started in vain, or their absence.
+    /// The failed elections or pre-votes of a node, or the fact that it started none.
     pub(super) const FAILED_ELECTION: Self = Self(150);
     /// A vote that a candidate did not get.
     pub(super) const REFUSED_VOTE: Self = Self(140);
@@ -170,7 +170,7 @@ impl Priority {
     pub(super) const LEADER_APPEND: Self = Self(80);
     /// A node takes or installs a snapshot.
     pub(super) const SNAPSHOT_ORIGIN: Self = Self(80);
-    /// The last crash of a node that went back on its term or vote.
+    /// The last crash of a node that lowered its term or changed its vote.
     pub(super) const LAST_CRASH: Self = Self(80);
     /// A follower appends the leader's entry.
     pub(super) const FOLLOWER_APPEND: Self = Self(74);

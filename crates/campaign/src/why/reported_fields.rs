@@ -47,7 +47,7 @@ impl Explainer<'_> {
         if acks().next().is_none() {
             return replies().next().is_some() && replies().all(|(_, reply)| reply.granted().is_some());
         }
-        // Index 0 is a true ack only of a request that has no entries.
+        // An ack of index 0 is genuine only if the request had no entries.
         let omits_index = |(_, ack): (usize, &Record)| {
             let request =
                 self.recording.trace().step_start(ack.step).and_then(|(_, event)| event.event().payload());
@@ -74,7 +74,7 @@ impl Explainer<'_> {
         let request = self.recording.trace().step_start(ack.cause).map(|(_, event)| event);
         let request = request.filter(|record| record.peer == ack.node && record.term == ack.term);
         match request.and_then(|record| Some((record.event().payload()?, record.event().log_index()))) {
-            Some((Payload::AppendEntries { entries: 1.., .. }, last)) => last,
+            Some((Payload::AppendEntries { entries: 1.., .. }, last_index)) => last_index,
             _ => 0,
         }
     }

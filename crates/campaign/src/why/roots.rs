@@ -132,15 +132,15 @@ impl Explainer<'_> {
     }
 
     /// Makes the entry of a node at an index the contested entry: the one that this explanation is about.
-    pub(super) fn set_contested(
+    pub(super) fn set_contested_entry(
         &mut self,
         node: NodeId,
         index: Index,
         moment: Moment,
     ) -> Option<(Index, Entry)> {
         let log_entry = self.recording.entry(node, index, moment)?;
-        self.contested = Some((index, log_entry));
-        self.contested
+        self.contested_entry = Some((index, log_entry));
+        self.contested_entry
     }
 
     /// Explains a leader that lacks an entry that another node had committed.
@@ -151,7 +151,7 @@ impl Explainer<'_> {
             let (node, moment) = (item.at.node, self.evidence_moment(item));
             match item.says {
                 Statement::CommittedIn { index, .. } => {
-                    self.set_contested(node, index, moment);
+                    self.set_contested_entry(node, index, moment);
                     self.enqueue(Claim::Committed(node, index, moment));
                 }
                 Statement::LeadsWithout { term, .. } => leader = Some((node, term, moment)),
@@ -166,7 +166,7 @@ impl Explainer<'_> {
 
     /// If a node does not hold the contested entry, explains how it lost the entry.
     pub(super) fn enqueue_if_lost(&mut self, node: NodeId, until: Moment) {
-        let Some((index, log_entry)) = self.contested else { return };
+        let Some((index, log_entry)) = self.contested_entry else { return };
         let log_entry = Some(log_entry);
         if self.recording.entry(node, index, until) != log_entry
             || self.recording.stored_entry(node, index, until) != log_entry
@@ -190,7 +190,7 @@ impl Explainer<'_> {
         let differ = entries.first() != entries.last();
         if let ([Some(_), Some(_)], true) = (&entries[..], differ) {
             let (node, index, moment) = applied[0];
-            self.set_contested(node, index, moment);
+            self.set_contested_entry(node, index, moment);
         }
         applied.iter().for_each(|(node, index, moment)| self.enqueue(Claim::Applied(*node, *index, *moment)));
         if let ([a, b], true) = (&applied[..], differ) {
@@ -209,12 +209,12 @@ impl Explainer<'_> {
             };
             predicate(effect).then_some((item.at.node, index, command))
         };
-        let changed =
+        let effective_apply =
             evidence.iter().find_map(|item| applied_with(item, |effect| matches!(effect, Effect::State(_))));
         let was_deduplicated = evidence
             .iter()
             .any(|item| applied_with(item, |effect| matches!(effect, Effect::SameState(_))).is_some());
-        let Some((node, index, command)) = changed.filter(|_| was_deduplicated) else { return };
+        let Some((node, index, command)) = effective_apply.filter(|_| was_deduplicated) else { return };
         let is_earlier_apply = |record: &Record| {
             record.what == RecordKind::Applied
                 && record.event().is_about(command)
@@ -242,23 +242,26 @@ impl Explainer<'_> {
             entry(a, *i).map(|log_entry| log_entry.term) == entry(b, *i).map(|log_entry| log_entry.term)
         };
         let mut indexes = vec![index];
-        if let Some(first) = (1..index).find(differs) {
-            indexes.extend([(first..=index).find(same_term).unwrap_or(index), first]);
+        if let Some(first_diff) = (1..index).find(differs) {
+            indexes.extend([(first_diff..=index).find(same_term).unwrap_or(index), first_diff]);
         }
-        let first = indexes[indexes.len() - 1];
-        if let (Some(entry_a), Some(entry_b)) = (entry(a, first), entry(b, first))
+        let first_diff = indexes[indexes.len() - 1];
+        if let (Some(entry_a), Some(entry_b)) = (entry(a, first_diff), entry(b, first_diff))
             && entry_b != entry_a
         {
-            let other = if a.0 == b.0 { "its earlier log".to_owned() } else { format!("{}'s", a.0) };
-            let text = match first < index {
+            let other_log = if a.0 == b.0 { "its earlier log".to_owned() } else { format!("{}'s", a.0) };
+            let text = match first_diff < index {
                 true => {
-                    format!("{}'s log matches {other} at index {index} but differs at index {first}", b.0)
+                    format!(
+                        "{}'s log matches {other_log} at index {index} but differs at index {first_diff}",
+                        b.0
+                    )
                 }
                 false => format!(
-                    "{}'s log has {} where {other} has {}",
+                    "{}'s log has {} where {other_log} has {}",
                     b.0,
-                    format_full_entry(first, entry_b),
-                    format_full_entry(first, entry_a)
+                    format_full_entry(first_diff, entry_b),
+                    format_full_entry(first_diff, entry_a)
                 ),
             };
             self.add_step_line(Priority::SYMPTOM, b.0, b.1, "§5.3", (Topic::End, text));
@@ -272,8 +275,8 @@ impl Explainer<'_> {
     fn explain_responses(&mut self, evidence: &[Evidence]) {
         let history = self.verdict.history.as_ref();
         let has_response = |command: &Command| {
-            let recorded = history.and_then(|history| history.get(*command));
-            recorded.is_some_and(|recorded| recorded.answer.is_some())
+            let history_op = history.and_then(|history| history.get(*command));
+            history_op.is_some_and(|history_op| history_op.answer.is_some())
         };
         let commands = evidence.iter().rev().filter_map(|item| item.says.command()).filter(has_response);
         commands.for_each(|command| self.enqueue(Claim::Answered(command)));
@@ -282,12 +285,19 @@ impl Explainer<'_> {
     /// Explains a command that took effect at two indexes.
     fn explain_exactly_once(&mut self, evidence: &[Evidence]) {
         let [first, last] = evidence else { return };
-        let Statement::Applied { index: from, command: Some(command), .. } = first.says else { return };
-        let Statement::Applied { index: to, then: effect, .. } = last.says else { return };
+        let Statement::Applied { index: first_index, command: Some(command), .. } = first.says else {
+            return;
+        };
+        let Statement::Applied { index: second_index, then: effect, .. } = last.says else { return };
         let changed_state = matches!(effect, Effect::ChangedAgain(_));
-        self.explain_duplicate_apply(command, (from, first.at.node), (to, last.at.node), changed_state);
-        self.enqueue(Claim::Holds(first.at.node, from, self.evidence_moment(first)));
-        self.enqueue(Claim::Holds(last.at.node, to, self.evidence_moment(last)));
+        self.explain_duplicate_apply(
+            command,
+            (first_index, first.at.node),
+            (second_index, last.at.node),
+            changed_state,
+        );
+        self.enqueue(Claim::Holds(first.at.node, first_index, self.evidence_moment(first)));
+        self.enqueue(Claim::Holds(last.at.node, second_index, self.evidence_moment(last)));
     }
 
     /// Explains a node that lowered its term, changed its vote, or sent a message before persisting
@@ -304,8 +314,8 @@ impl Explainer<'_> {
             | Statement::Sent { term, .. } => Some(term),
             _ => None,
         };
-        let highest: Option<Term> = evidence.iter().filter_map(term_of).max();
-        highest.into_iter().for_each(|term| self.enqueue(Claim::Voted(node, term)));
+        let highest_term: Option<Term> = evidence.iter().filter_map(term_of).max();
+        highest_term.into_iter().for_each(|term| self.enqueue(Claim::Voted(node, term)));
         if finding.property == Property::OneVoteATerm
             && let Some(Statement::DiskHolds { term, .. }) = evidence.last().map(|item| item.says)
         {
@@ -330,13 +340,16 @@ impl Explainer<'_> {
         let trace = self.recording.trace();
         let has_line = self.lines_of(step).next().is_some();
         for (pos, event) in trace.causes(step).take(if has_line { 1 } else { MAX_CAUSES }) {
-            let Some(sent) = trace.send_pos(pos).filter(|sent| is_sent(self.record(*sent))) else { break };
+            let Some(send_pos) = trace.send_pos(pos).filter(|send_pos| is_sent(self.record(*send_pos)))
+            else {
+                break;
+            };
             if self.lines_of(event.cause).next().is_none() {
                 let cause = trace.step_start(event.cause).filter(|(pos, _)| trace.send_pos(*pos).is_none());
                 let cause = cause.map_or_else(String::new, |(_, cause)| format_trigger(cause));
                 self.add_line(
                     Priority::CAUSAL_MESSAGE,
-                    sent,
+                    send_pos,
                     "",
                     (
                         Topic::Network,

@@ -7,7 +7,8 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;
 
-/// Like [`told`](crate::why::run_and_explain_plan), but judges the run as the only one of its scenario; see `evaluate_single_run`.
+/// Like [`run_and_explain_plan`](crate::why::run_and_explain_plan), but evaluates the run as the only
+/// one of its scenario; see `evaluate_single_run`.
 ///
 /// # Errors
 ///

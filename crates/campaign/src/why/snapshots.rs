@@ -37,8 +37,8 @@ impl Explainer<'_> {
         let text = (Topic::Snapshot, format!("{node} installs {leader}'s snapshot at index {last_index}"));
         self.add_step_line(Priority::COVERING_SNAPSHOT, node, moment, "§7", text);
         self.enqueue(Claim::Led(leader, term));
-        if let Some((_, sent)) = self.send_moment(pos) {
-            self.enqueue(Claim::Holds(leader, index, sent));
+        if let Some((_, sent_at)) = self.send_moment(pos) {
+            self.enqueue(Claim::Holds(leader, index, sent_at));
         }
         self.enqueue(Claim::Restored(node, last_index, moment));
     }
@@ -96,12 +96,12 @@ impl Explainer<'_> {
             "{node} installs {leader}'s snapshot at index {last_index} and deletes {}",
             format_entry(index, entry)
         );
-        let committed = recording.state(node, before).commit_index;
+        let commit_index = recording.state(node, before).commit_index;
         let log_matches =
             recording.entry(node, last_index, before) == recording.entry(node, last_index, moment);
-        if last_index <= committed {
+        if last_index <= commit_index {
             let text =
-                (Topic::Snapshot, format!("{action}, although its commitIndex is already {committed}"));
+                (Topic::Snapshot, format!("{action}, although its commitIndex is already {commit_index}"));
             self.blame_step(node, moment, "§7", text);
         } else if index > last_index && log_matches {
             let text =
@@ -124,15 +124,15 @@ impl Explainer<'_> {
         let event = self.recording.trace().step_start(record.step);
         let is_message =
             |event: &Record| received_kind(event.what).is_some() && AdminEvent::of(event).is_none();
-        let from = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
-        let owner = from.map_or("its own".to_owned(), |from| format!("{from}'s"));
+        let sender = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
+        let owner = sender.map_or("its own".to_owned(), |sender| format!("{sender}'s"));
         let applied_index = state_index(record);
         let mut text = format!("{node} restores {owner} snapshot at index {index}");
         if applied_index != index {
             text += &format!(", which contains the state at index {applied_index}");
         }
         self.add_line(Priority::SNAPSHOT_RESTORED, pos, "§7", (Topic::Snapshot, text));
-        self.trace_snapshot_origin(from.unwrap_or(node), index, pos);
+        self.trace_snapshot_origin(sender.unwrap_or(node), index, pos);
     }
 
     /// Explains a snapshot that the node wrote at this index, whether taken or received, and checks
@@ -147,19 +147,19 @@ impl Explainer<'_> {
             |record: &Record| record.what == RecordKind::WroteSnapshot && record.event().log_index() == index;
         let is_own_write = |record: &Record| is_write(record) && record.node == node;
         let has_wrong_state = |record: &Record| is_own_write(record) && state_index(record) != index;
-        let last = |predicate: &dyn Fn(&Record) -> bool| {
+        let find_last = |predicate: &dyn Fn(&Record) -> bool| {
             self.records(0, until).rfind(|(_, record)| predicate(record))
         };
         let Some((pos, record)) =
-            last(&has_wrong_state).or_else(|| last(&is_own_write)).or_else(|| last(&is_write))
+            find_last(&has_wrong_state).or_else(|| find_last(&is_own_write)).or_else(|| find_last(&is_write))
         else {
             return;
         };
         let (node, applied_index) = (record.node, state_index(record));
         let event = self.recording.trace().step_start(record.step);
         let event = event.filter(|(_, event)| event.what == RecordKind::Received(Kind::InstallSnapshot));
-        let (received, from) = event.unzip();
-        let text = match from {
+        let (arrival, install) = event.unzip();
+        let text = match install {
             Some(event) => format!("{node} installs {}'s snapshot at index {index}", event.peer),
             None => format!("{node} takes a snapshot at index {index}"),
         };
@@ -167,7 +167,7 @@ impl Explainer<'_> {
             return self.add_line(Priority::SNAPSHOT_ORIGIN, pos, "§7", (Topic::Snapshot, text));
         }
         let text = format!("{text}, which contains the state at index {applied_index}");
-        let Some((event, sender)) = received.zip(from.map(|event| event.peer)) else {
+        let Some((arrival, sender)) = arrival.zip(install.map(|arrival| arrival.peer)) else {
             let text = match applied_index < index && self.applied_before(node, pos) >= index {
                 true => format!(
                     "{node} compacts its log on disk up to index {index}, while its snapshot still \
@@ -177,12 +177,12 @@ impl Explainer<'_> {
             };
             return self.blame_at(pos, "§7", (Topic::Snapshot, text));
         };
-        if let Some((other, chunks)) = self.foreign_chunks(node, applied_index, event) {
+        if let Some((chunk_sender, chunks)) = self.foreign_chunks(node, applied_index, arrival) {
             let noun = if chunks.len() == 1 { "chunk" } else { "chunks" };
             let text = (
                 Topic::Snapshot,
                 format!(
-                    "{text}: it had received {noun} {} of {other}'s snapshot at index {applied_index}",
+                    "{text}: it had received {noun} {} of {chunk_sender}'s snapshot at index {applied_index}",
                     join_list(chunks)
                 ),
             );
@@ -191,15 +191,15 @@ impl Explainer<'_> {
         self.add_line(Priority::SNAPSHOT_CHUNK, pos, "§7", (Topic::Snapshot, text));
         let has_wrong_state =
             |record: &Record| is_write(record) && record.node == sender && state_index(record) != index;
-        let sent = self.recording.trace().send_pos(event);
-        match (self.records(0, pos).any(|(_, record)| has_wrong_state(record)), sent) {
+        let send_pos = self.recording.trace().send_pos(arrival);
+        match (self.records(0, pos).any(|(_, record)| has_wrong_state(record)), send_pos) {
             (true, _) => self.trace_snapshot_origin(sender, index, pos),
-            (false, Some(sent)) if self.applied_before(sender, sent) == applied_index => {
+            (false, Some(send_pos)) if self.applied_before(sender, send_pos) == applied_index => {
                 let text = format!(
                     "{sender} sends {node} a snapshot labelled index {index} that contains its \
                  current state, at index {applied_index}"
                 );
-                self.blame_at(sent, "§7", text);
+                self.blame_at(send_pos, "§7", text);
             }
             (false, _) => {}
         }
@@ -214,13 +214,13 @@ impl Explainer<'_> {
         last_chunk: usize,
     ) -> Option<(NodeId, BTreeSet<u32>)> {
         let is_on_node = |record: &Record| record.node == node;
-        let chunk = |record: &Record| match (record.what, record.event().payload()) {
+        let chunk_of = |record: &Record| match (record.what, record.event().payload()) {
             (RecordKind::Received(_), Some(Payload::InstallSnapshot { piece: chunk_number @ 1.., .. })) => {
                 Some(chunk_number)
             }
             _ => None,
         };
-        chunk(self.record(last_chunk))?;
+        chunk_of(self.record(last_chunk))?;
         let started = self
             .records(0, last_chunk)
             .rfind(|(_, record)| is_on_node(record) && record.what == RecordKind::Started);
@@ -228,7 +228,7 @@ impl Explainer<'_> {
         let mut chunks = self
             .records(since, last_chunk)
             .filter(|(_, record)| is_on_node(record) && record.event().log_index() == index)
-            .filter_map(|(_, record)| Some((record.peer, chunk(record)?)))
+            .filter_map(|(_, record)| Some((record.peer, chunk_of(record)?)))
             .peekable();
         let (sender, _) = *chunks.peek()?;
         Some((sender, chunks.filter(|(peer, _)| *peer == sender).map(|(_, chunk)| chunk).collect()))
@@ -239,8 +239,8 @@ impl Explainer<'_> {
     pub(super) fn check_last_snapshot_send(&mut self, leader: NodeId, peer: NodeId) {
         let is_sent_on =
             |record: &Record, from, to| is_sent(record) && (record.node, record.peer) == (from, to);
-        let last = self.records(0, usize::MAX).rfind(|(_, record)| is_sent_on(record, leader, peer));
-        let Some((pos, sent)) = last else { return };
+        let last_send = self.records(0, usize::MAX).rfind(|(_, record)| is_sent_on(record, leader, peer));
+        let Some((pos, sent)) = last_send else { return };
         let Some(Payload::InstallSnapshot { last_index, piece: chunk_number }) = sent.event().payload()
         else {
             return;
@@ -248,16 +248,16 @@ impl Explainer<'_> {
         let replies = self
             .records(0, pos)
             .filter(|(_, record)| is_sent_on(record, peer, leader) && is_chunk_reply(record));
-        let received = replies.rev().find_map(|(_, reply)| match reply.event().payload() {
+        let received_chunks = replies.rev().find_map(|(_, reply)| match reply.event().payload() {
             Some(Payload::Other { index, count }) if index == last_index => Some(count),
             _ => None,
         });
-        match received.filter(|received| received + 1 < chunk_number) {
-            Some(received) => {
+        match received_chunks.filter(|received_chunks| received_chunks + 1 < chunk_number) {
+            Some(received_chunks) => {
                 self.add_restart(peer, pos);
                 let text = format!(
                     "{leader} sends {peer} chunk {chunk_number} of its snapshot at index {last_index}, \
-                 although {peer} reported having {received} chunks"
+                 although {peer} reported having {received_chunks} chunks"
                 );
                 self.blame_at(pos, "figure 13", text);
             }
@@ -272,18 +272,18 @@ impl Explainer<'_> {
         }
     }
 
-    /// The last index that a node had applied when it sent a message.
-    fn applied_before(&self, node: NodeId, sent: usize) -> Index {
+    /// The last index that a node had applied before this trace position.
+    fn applied_before(&self, node: NodeId, pos: usize) -> Index {
         let is_apply = |record: &Record| record.node == node && record.what == RecordKind::Applied;
-        let last = self.records(0, sent).rfind(|(_, record)| is_apply(record));
-        last.map_or(0, |(_, record)| record.event().log_index())
+        let last_apply = self.records(0, pos).rfind(|(_, record)| is_apply(record));
+        last_apply.map_or(0, |(_, record)| record.event().log_index())
     }
 
     /// The last index that a process restored from a snapshot, between its start at `since` and `pos`.
     pub(super) fn restored_before(&self, node: NodeId, since: usize, pos: usize) -> Index {
         let is_restore = |record: &Record| record.node == node && record.what == RecordKind::Restored;
-        let found = self.records(since, pos).rfind(|(_, record)| is_restore(record));
-        found.map_or(0, |(_, record)| record.event().log_index())
+        let restore = self.records(since, pos).rfind(|(_, record)| is_restore(record));
+        restore.map_or(0, |(_, record)| record.event().log_index())
     }
 }
 

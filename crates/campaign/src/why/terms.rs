@@ -1,4 +1,5 @@
-//! Explains why the term of a node fell (§5.1), or why its commit index fell or went beyond its log (figure 2).
+//! Explains why a node's term decreased (§5.1), or why its commit index decreased or exceeded its log
+//! (figure 2).
 
 use crate::recording::Moment;
 use crate::why::explainer::{Claim, Explainer, Topic};
@@ -7,7 +8,7 @@ use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Returns true if the term of a node fell between two moments, also across a restart, and reports it.
+    /// Returns true, and reports it, if a node's term decreased between two moments, even across a restart.
     pub(super) fn check_term_decrease(&mut self, node: NodeId, from: Moment, to: Moment) -> bool {
         let states = &self.recording.history(node).frames;
         let live = states.iter().filter(|(_, state)| state.up);
@@ -56,8 +57,8 @@ impl Explainer<'_> {
         true
     }
 
-    /// Reports a commit index that fell or went beyond the log, or an applied index that fell, in the step that ended
-    /// at this moment.
+    /// Blames the step that ended at this moment if it lowered commitIndex or lastApplied, or moved
+    /// commitIndex past the end of the log.
     pub(super) fn check_index_regression(&mut self, node: NodeId, moment: Moment) {
         let (before, after) =
             (self.recording.state(node, moment.saturating_sub(1)), self.recording.state(node, moment));

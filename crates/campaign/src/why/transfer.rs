@@ -18,16 +18,16 @@ impl Explainer<'_> {
         let node = self.record(pos).node;
         let is_request =
             |record: &Record| record.node == node && record.event() == TraceEvent::TransferAsked { to };
-        if let Some((request, _)) = self.records(0, pos + 1).rfind(|(_, record)| is_request(record)) {
-            self.add_admin_request(request);
+        if let Some((request_pos, _)) = self.records(0, pos + 1).rfind(|(_, record)| is_request(record)) {
+            self.add_admin_request(request_pos);
         }
     }
 
     /// Adds a line for the TimeoutNow sent at this position.
-    pub(super) fn add_timeout_now(&mut self, priority: Priority, sent: usize) {
-        let Record { node, peer, .. } = *self.record(sent);
+    pub(super) fn add_timeout_now(&mut self, priority: Priority, send_pos: usize) {
+        let Record { node, peer, .. } = *self.record(send_pos);
         let text = format!("{node} sends TimeoutNow to transfer leadership to {peer}");
-        self.add_line(priority, sent, "", (Topic::Transfer, text));
+        self.add_line(priority, send_pos, "", (Topic::Transfer, text));
     }
 
     pub(super) fn check_stuck_transfer(&mut self, since: usize) {
@@ -35,9 +35,9 @@ impl Explainer<'_> {
         let Some(pos) = self.find_stuck_request(AdminEvent::TransferAsked, refusal, since) else { return };
         let Record { node: leader, peer: target, .. } = *self.record(pos);
         self.add_target_removal(pos);
-        let later = self.records(pos, usize::MAX);
+        let later_records = self.records(pos, usize::MAX);
         let mut timeout_nows =
-            later.filter(|(_, record)| record.peer == leader && receives(record, "TimeoutNow"));
+            later_records.filter(|(_, record)| record.peer == leader && receives(record, "TimeoutNow"));
         if let Some((arrival, _)) = timeout_nows.next() {
             return self.check_transfer_election(arrival, target);
         }
@@ -48,19 +48,19 @@ impl Explainer<'_> {
                 TRANSFER_SECTION,
                 format!("{leader} rejects the leadership transfer to {target}"),
             );
-        } else if let Some(ready) = self.caught_up_pos(target, pos, last_index) {
+        } else if let Some(caught_up) = self.caught_up_pos(target, pos, last_index) {
             let text = format!("{leader} sends no TimeoutNow, although {target} has acked its whole log");
-            self.blame_at(ready, TRANSFER_SECTION, text);
+            self.blame_at(caught_up, TRANSFER_SECTION, text);
         }
     }
 
     /// Adds the step in which the target of the transfer requested at this position stopped being a voter.
-    pub(super) fn add_target_removal(&mut self, request: usize) {
-        let Record { node, peer, .. } = *self.record(request);
-        let (recording, before) = (self.recording, self.recording.moment_before(request));
+    pub(super) fn add_target_removal(&mut self, request_pos: usize) {
+        let Record { node, peer, .. } = *self.record(request_pos);
+        let (recording, before) = (self.recording, self.recording.moment_before(request_pos));
         let is_voter = |moment| is_voter_in(recording.state(node, moment).members, peer);
-        let removed = self.steps_of(node).find(|moment| *moment > before && !is_voter(*moment));
-        if let Some(moment) = removed.filter(|_| is_voter(before)) {
+        let removed_at = self.steps_of(node).find(|moment| *moment > before && !is_voter(*moment));
+        if let Some(moment) = removed_at.filter(|_| is_voter(before)) {
             let config = self.describe_config(node, recording.state(node, moment).members, moment);
             let text = format!("{node} removes transfer target {peer} from the voters: it adopts {config}");
             self.add_step_line(
@@ -76,12 +76,12 @@ impl Explainer<'_> {
     /// The target must start an election at once, and voters must treat it as a transfer.
     fn check_transfer_election(&mut self, arrival: usize, target: NodeId) {
         let (recording, timeout_now) = (self.recording, self.record(arrival));
-        let Some(sent) = recording.trace().send_pos(arrival) else { return };
-        self.add_timeout_now(Priority::STUCK_TRANSFER_STEP, sent);
+        let Some(send_pos) = recording.trace().send_pos(arrival) else { return };
+        self.add_timeout_now(Priority::STUCK_TRANSFER_STEP, send_pos);
         if timeout_now.node != target {
             let text =
                 format!("{} sends TimeoutNow to {} instead of {target}", timeout_now.peer, timeout_now.node);
-            return self.blame_at(sent, TRANSFER_SECTION, (Topic::Transfer, text));
+            return self.blame_at(send_pos, TRANSFER_SECTION, (Topic::Transfer, text));
         }
         let term = recording.state(target, recording.step_end(timeout_now.step, target)).term;
         if term <= timeout_now.term.into() {
@@ -96,7 +96,7 @@ impl Explainer<'_> {
         }
         let text = format!("{target} starts an election for term {term}{}", format_trigger(timeout_now));
         self.add_line(Priority::STUCK_TRANSFER_STEP, arrival, TRANSFER_SECTION, (Topic::Vote, text));
-        let ignored = self.records(arrival, usize::MAX).find(|(_, record)| {
+        let ignored_request = self.records(arrival, usize::MAX).find(|(_, record)| {
             (record.peer, record.term.into()) == (target, term)
                 && receives(record, "RequestVote")
                 && recording.state(record.node, recording.step_end(record.step, record.node)).term < term
@@ -105,7 +105,7 @@ impl Explainer<'_> {
                     .step_records(record.step)
                     .any(|(_, reply)| reply.granted() == Some(true))
         });
-        if let Some((pos, record)) = ignored {
+        if let Some((pos, record)) = ignored_request {
             let text = format!(
                 "{} stays with its leader{}: the request is not marked as a transfer, or the mark is ignored",
                 record.node,

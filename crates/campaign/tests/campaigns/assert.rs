@@ -39,7 +39,7 @@ fn failure_message(scenario: &str) -> String {
 
 /// Run by name in `non_numeric_seeds_environment_variable_is_rejected`.
 #[test]
-fn nothing_when_everything_holds() {
+fn passing_trial_does_not_panic() {
     let path = write_scenario("holds", r#""expect": [{ "committed_at_least": 1 }]"#);
     // On this network, some seeds commit no client command in the first second.
     fs::write(&path, fs::read_to_string(&path).unwrap().replace(r#""1s""#, r#""3s""#)).unwrap();
@@ -107,7 +107,7 @@ fn unknown_bug_and_missing_scenario_file_are_reported() {
 #[test]
 fn non_numeric_seeds_environment_variable_is_rejected() {
     let mut command = Command::new(std::env::current_exe().expect("this test has a file"));
-    command.args(["--exact", "assert::nothing_when_everything_holds"]).env(SEEDS_ENV_VAR, "many");
+    command.args(["--exact", "assert::passing_trial_does_not_panic"]).env(SEEDS_ENV_VAR, "many");
     let output = String::from_utf8(command.output().expect("it starts").stdout).expect("it is text");
     assert!(
         output.contains("WHITEWATER_SEEDS is") && output.contains("such as WHITEWATER_SEEDS=5000"),

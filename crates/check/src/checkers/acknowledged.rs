@@ -1,5 +1,5 @@
-//! Acknowledged means kept (§5.3): an operation that was acknowledged to a client is durable on a quorum of all disks,
-//! and stays there. Disks of crashed nodes count too.
+//! `acknowledged_means_kept` (§5.3): an operation that was acknowledged to a client is, and stays,
+//! durable on a quorum of disks. The disks of crashed nodes count too.
 //!
 //! The checker tracks the highest acknowledged index. A prefix id identifies a whole log prefix, so
 //! this index covers everything below it. The disks are checked whenever entries may have been lost:
@@ -49,6 +49,7 @@ impl Acknowledged {
         quorums: &Quorums,
         findings: &mut Findings,
     ) {
+        // A read of the initial state (index 0) depends on no entry.
         let Some(ack) = self.highest.filter(|ack| ack.index > 0) else { return };
         findings.observe(Property::AcknowledgedMeansKept);
         let holder_bit = |(node, log): (usize, &Log)| u64::from(log.last_durable() >= ack.index) << node;

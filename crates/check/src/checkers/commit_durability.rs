@@ -19,7 +19,7 @@ use crate::types::{At, Index};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CommitDurability {
     verified_index: Index,
-    /// When the index `counted` was reached.
+    /// When `verified_index` was reached.
     at: At,
 }
 
@@ -36,6 +36,7 @@ impl CommitDurability {
         quorums: &mut Quorums,
         findings: &mut Findings,
     ) {
+        // Replicas are counted when an index is first committed, not when other nodes learn of it.
         let Some(commit) = step.commit.filter(|commit| commit.status != CommitStatus::Known) else { return };
         findings.observe(Property::CommitDurability);
         let holders = durable_holders(logs, commit.index, commit.id);
@@ -68,11 +69,13 @@ impl CommitDurability {
         quorums: &Quorums,
         findings: &mut Findings,
     ) {
+        // Overwriting uncommitted entries is normal conflict resolution (§5.3).
         if from > self.verified_index {
             return;
         }
         let id = commits.id(self.verified_index).expect("what was counted is committed");
         let holders = durable_holders(logs, self.verified_index, id);
+        // One disk may lose a committed entry, as long as a quorum still holds it.
         if quorums.is_still_durable(holders) {
             return;
         }

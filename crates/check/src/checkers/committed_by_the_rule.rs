@@ -1,5 +1,5 @@
-//! Committed by the rule (§5.4.2): a leader counts replicas only for entries of its own term. Earlier entries are
-//! committed together with them.
+//! The commit rule (§5.4.2): a leader counts replicas only for entries of its own term. Earlier
+//! entries are committed indirectly with them.
 //!
 //! So when a leader's commit index moves, the entry at the new index must be from its term. Two exceptions are
 //! safe: the entry was already committed, or every voter has stored it.
@@ -26,14 +26,17 @@ pub(crate) fn on_step(
     replica: &(impl Observe + ?Sized),
     findings: &mut Findings,
 ) {
+    // The rule only restricts leaders. A follower adopts whatever commit index it is sent.
     let Some(commit) = step.commit.filter(|_| step.is_leader()) else { return };
     findings.observe(Property::CommittedByTheRule);
     let (term, index) = (step.after.term, commit.index);
+    // An entry of the leader's own term may always be committed by counting replicas.
     let Some(entry_term) = replica.term(index).filter(|&entry_term| entry_term != term) else { return };
     // Some systems start as leader. The entries in their snapshot were committed earlier.
     if step.before.term == 0 && index <= replica.snapshot().0 {
         return;
     }
+    // A copy that became durable only after the step relied on the commit does not count.
     let holders = durable_holders(logs, index, commit.id) & holders_at_commit(index);
     // In both cases no later leader can lack the entry, so figure 8 cannot occur.
     if commit.status == CommitStatus::Known
@@ -60,6 +63,7 @@ fn is_on_every_voter(
 ) -> bool {
     let leader_knows =
         |node| node == leader || replica.progress(node).is_none_or(|peer| peer.match_index >= commit.index);
+    // The step may also have changed the configuration, so either one counts.
     quorums.around_step(leader).iter().any(|members| {
         let voters = members.voters | members.outgoing;
         let nodes = (0..NodeId::MAX as u8).map(NodeId);

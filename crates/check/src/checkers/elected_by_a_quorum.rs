@@ -47,6 +47,7 @@ impl ElectedByAQuorum {
 
     #[inline]
     pub(crate) fn on_send(&mut self, at: At, to: NodeId, info: &MessageInfo) {
+        // A reply that hides its result can be counted neither as a grant nor as a rejection.
         if info.kind != Kind::RequestVoteReply || info.granted.is_none() {
             return;
         }
@@ -58,6 +59,7 @@ impl ElectedByAQuorum {
             tally.voter_set |= at.node.bit();
             tally.at = at;
             let first_vote = &mut self.first_sent[to.slot() * self.voters as usize + at.node.slot()];
+            // Keep the earliest send: a repeated grant must not make a timely vote look late.
             if first_vote.0 != info.term {
                 *first_vote = (info.term, at.step);
             }
@@ -76,7 +78,7 @@ impl ElectedByAQuorum {
         let row = &self.first_sent[at.node.slot() * self.voters as usize..][..self.voters as usize];
         row.iter()
             .enumerate()
-            .map(|(voter, sent)| u64::from(sent.0 == term && sent.1 > at.step) << voter)
+            .map(|(voter, first_vote)| u64::from(first_vote.0 == term && first_vote.1 > at.step) << voter)
             .sum()
     }
 
@@ -90,6 +92,7 @@ impl ElectedByAQuorum {
         let (node, term) = (step.at.node, step.after.term);
         let late = self.late_voters(step.at, term);
         let tally = self.tallies[node.slot()].get_or_insert_with(term, VoteTally::default);
+        // A candidate's vote for itself needs no message (§5.2).
         let voter_set = tally.voter_set & !late | node.bit();
         if tally.elected || quorums.elects(node, voter_set) {
             tally.elected = true;

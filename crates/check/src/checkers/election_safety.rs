@@ -34,6 +34,7 @@ impl ElectionSafety {
         findings.observe(Property::ElectionSafety);
         let (term, at) = (step.after.term, step.at);
         let first = *self.leader_of.get_or_insert_with(term, || at);
+        // The same node may become leader of a term again, if its system resumes after a restart.
         if first.node != at.node {
             let leader_evidence = |at: At| Evidence::new(at, Statement::Leads { term });
             findings

@@ -23,6 +23,7 @@ pub(crate) fn check_duplicate(
 ) {
     findings.observe(Property::ExactlyOnce);
     let state_changed = duplicate.state_hash != before.state_hash;
+    // A session caches only its latest result, so an older duplicate may return a different one.
     if !state_changed && (duplicate.result == first.result || !is_latest) {
         return;
     }

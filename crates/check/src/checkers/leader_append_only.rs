@@ -11,6 +11,7 @@ use crate::state::observations::ObservedStep;
 /// Checks that a node which stayed leader during this step did not remove or overwrite entries.
 #[inline]
 pub(crate) fn on_step(step: &ObservedStep, findings: &mut Findings) {
+    // A leader that steps down may have its log truncated by the new leader in the same step.
     if !step.stayed_leader() {
         return;
     }

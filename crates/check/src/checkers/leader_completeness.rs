@@ -68,6 +68,8 @@ impl LeaderCompleteness {
     fn check_new_leader(&self, step: &ObservedStep, log: &Log, findings: &mut Findings) {
         findings.observe(Property::LeaderCompleteness);
         let term = step.after.term;
+        // Only commits of earlier terms bind this leader (§5.4). Later ones may have happened while its
+        // votes were in flight.
         let highest = self.highest_by_term.below(term).map(|(_, prefix)| prefix);
         let conflicts = self.conflicts.iter().filter(|conflict| conflict.term < term);
         for prefix in highest.into_iter().chain(conflicts) {
@@ -86,6 +88,7 @@ impl LeaderCompleteness {
         let term = step.after.term;
         let prefix = CommittedPrefix { index: commit.index, id: commit.id, at: step.at, term };
         match commit.status {
+            // Leaders were checked against a known commit, or a stored conflict, when it was first seen.
             CommitStatus::Known => return,
             CommitStatus::New(_) => self.record_commit(prefix),
             CommitStatus::Conflicting if self.record_conflict(prefix) => {}
@@ -101,9 +104,11 @@ impl LeaderCompleteness {
 
     /// Stores a commit under its term, and under the higher terms whose highest commit is lower.
     fn record_commit(&mut self, prefix: CommittedPrefix) {
+        // A new term starts with the highest commit of the terms below it.
         let below = self.highest_by_term.below(prefix.term).map_or(prefix, |&(_, below)| below);
         self.highest_by_term.get_or_insert_with(prefix.term, || below);
         for highest in self.highest_by_term.at_least_mut(prefix.term) {
+            // The indexes never decrease by term, so all higher terms already cover this commit.
             if highest.index >= prefix.index {
                 break;
             }

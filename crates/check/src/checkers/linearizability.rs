@@ -81,6 +81,7 @@ impl Linearizability {
         findings.observe(Property::Linearizability);
         findings.observe(Property::LogOrder);
         let mismatch = self.check_against_log(record, response, last_applied).err();
+        // While all responses match the log, the log is a linearization and no search is needed.
         if mismatch.is_some() || !self.suspect_keys.is_empty() {
             self.check_by_search(record, response, mismatch, history, findings);
         }
@@ -97,6 +98,7 @@ impl Linearizability {
             record.completed_index().filter(|&index| index <= last_applied).ok_or(Mismatch::NotApplied)?;
         let result = match (response.read_at, record.effect) {
             (Some(_), _) if index < record.bound => return Err(Mismatch::StaleRead(index)),
+            // A read that bypassed the log must return the key's value at the index that it claims.
             (Some(_), _) => self.model.as_of(record.operation.key(), index).value,
             // The operation was invoked before any node applied it, so its index is above all that had
             // completed then.
@@ -118,6 +120,7 @@ impl Linearizability {
     ) {
         let key = record.operation.key();
         let suspect = self.suspect_keys.iter().position(|&(suspect, _)| suspect == key);
+        // Linearizability is local, so a mismatch on another key does not affect this one.
         if mismatch.is_none() && suspect.is_none() {
             return;
         }
@@ -125,15 +128,17 @@ impl Linearizability {
         self.undecided |= verdict == HistoryVerdict::Undecided;
         let property = match (&verdict, mismatch) {
             (HistoryVerdict::Illegal { .. }, _) => Property::Linearizability,
+            // The response contradicts the log, but another order may still explain it.
             (HistoryVerdict::Legal | HistoryVerdict::Undecided, Some(_)) => Property::LogOrder,
             (HistoryVerdict::Legal | HistoryVerdict::Undecided, None) => return,
         };
         let response_evidence = || response_evidence(record, response, verdict == HistoryVerdict::Undecided);
         findings.report(property, response.at, || {
+            // If this response matches the log, cite the earlier one that made the key suspect.
             let first_mismatch = || suspect.map(|row| self.suspect_keys[row].1);
             let explain = |mismatch| self.contradiction(record, response, mismatch, history);
-            let other = mismatch.map(explain).or_else(first_mismatch);
-            other.into_iter().chain([response_evidence()]).collect()
+            let conflicting = mismatch.map(explain).or_else(first_mismatch);
+            conflicting.into_iter().chain([response_evidence()]).collect()
         });
         if suspect.is_none() {
             self.suspect_keys.push((key, response_evidence()));
@@ -142,6 +147,7 @@ impl Linearizability {
 
     /// Searches for a linearization of all operations on a key so far.
     fn search_key(&mut self, key: u32, history: &History) -> HistoryVerdict {
+        // Searches are slow, and a run with this many mismatches has failed in any case.
         if self.searches == MAX_SEARCHES {
             return HistoryVerdict::Undecided;
         }
@@ -170,16 +176,18 @@ impl Linearizability {
                 Evidence::new(record.invoked, Statement::AskedOnly { command, operation })
             }
             (Mismatch::StaleRead(index), _) => {
-                let Some((newer, done)) = newer_operation(record, index, history) else {
+                let Some((newer, completed_index)) = newer_operation(record, index, history) else {
                     let done = Statement::DoneBefore { index: record.bound };
                     return Evidence::new(record.invoked, done);
                 };
                 let OperationRecord { command, operation, .. } = newer;
-                let statement = Statement::ReadTooOld { command, operation, done, read_at: index };
+                let statement =
+                    Statement::ReadTooOld { command, operation, done: completed_index, read_at: index };
                 Evidence::new(newer.answer.map_or(record.invoked, |response| response.at), statement)
             }
             (Mismatch::WrongResult(index, result), Some(_)) => {
                 let written_at = self.model.as_of(operation.key(), index).index;
+                // Date the evidence at the write that produced the expected value.
                 let write_time = |effect: Effect| (effect.index == written_at).then_some(effect.at);
                 let at = history.operations().find_map(|record| write_time(record.effect?));
                 let statement = Statement::KeyIs { key: operation.key(), value: result, index };
@@ -211,9 +219,10 @@ fn newer_operation(
 ) -> Option<(OperationRecord, Index)> {
     let invoked = record.invoked_order;
     let rank_if_done = |other: OperationRecord| {
-        let done = other.answer.is_some_and(|response| response.order < invoked);
-        let position =
-            other.completed_index().filter(|&position| done && (index..=record.bound).contains(&position))?;
+        let is_completed = other.answer.is_some_and(|response| response.order < invoked);
+        let position = other
+            .completed_index()
+            .filter(|&position| is_completed && (index..=record.bound).contains(&position))?;
         let writes_key = other.operation.key() == record.operation.key() && !other.operation.is_read();
         Some(((writes_key && position > index, position), other))
     };

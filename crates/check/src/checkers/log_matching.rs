@@ -47,6 +47,7 @@ impl LogMatching {
         let new = Row { term: entry.term, command: entry.command, id, at };
         let known_len = self.rows.len();
         let Some(row) = self.rows.get_mut(index as usize - 1) else {
+            // An entry after a snapshot of an unknown log would leave a gap in the table, so skip it.
             if index as usize - 1 == known_len {
                 self.rows.push(new);
             }
@@ -56,6 +57,7 @@ impl LogMatching {
             Ordering::Equal => *row,
             Ordering::Less => *self.older_rows.entry((index, new.term)).or_insert(new),
             Ordering::Greater => {
+                // Keep the row of the lower term: other nodes may still hold that entry.
                 let lower = std::mem::replace(row, new);
                 self.older_rows.insert((index, lower.term), lower);
                 return;
@@ -72,14 +74,14 @@ impl LogMatching {
         self.rows.len() as Index
     }
 
-    /// The id of the log that ends with the entry of this index and term; `NotLinearizable` if no log was observed with this
+    /// The id of the log that ends with the entry of this index and term; `None` if no log was observed with this
     /// entry.
     pub(crate) fn id(&self, index: Index, term: Term) -> Option<PrefixId> {
         let row = self.rows.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
         if row.term == term { Some(row.id) } else { self.older_rows.get(&(index, term)).map(|row| row.id) }
     }
 
-    /// The last entry of the log that ends at this index and has this id; `NotLinearizable` if no such log was observed.
+    /// The last entry of the log that ends at this index and has this id; `None` if no such log was observed.
     pub(crate) fn entry(&self, index: Index, id: PrefixId) -> Option<Entry> {
         let row = self.rows.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
         let older = || self.older_rows.range((index, 0)..=(index, Term::MAX)).map(|(_, row)| row);
@@ -90,6 +92,7 @@ impl LogMatching {
     /// Reports the conflict, if any, found while reading the changed part of a log.
     #[inline]
     pub(crate) fn on_step(&mut self, at: At, findings: &mut Findings) {
+        // While all logs are empty, the property has not been tested.
         if !self.rows.is_empty() {
             findings.observe(Property::LogMatching);
         }

@@ -45,6 +45,7 @@ impl Monotonicity {
     /// Records that the current step of `node` exchanges a message with `peer`.
     #[inline]
     pub(crate) fn mark_peer(&mut self, node: NodeId, peer: NodeId) {
+        // The system chooses the peer, so it may be outside the cluster.
         if peer.slot() < self.voters {
             self.active_peers[node.slot()] |= peer.bit();
         }
@@ -55,10 +56,7 @@ impl Monotonicity {
     pub(crate) fn reset_peers(&mut self, leader: NodeId, nodes: u64) {
         let row = &mut self.match_indexes[leader.slot() * self.voters..][..self.voters];
         let is_reset = |(node, _): &(usize, &mut MatchRecord)| nodes >> node & 1 == 1;
-        row.iter_mut()
-            .enumerate()
-            .filter(is_reset)
-            .for_each(|(_, matched)| *matched = MatchRecord::default());
+        row.iter_mut().enumerate().filter(is_reset).for_each(|(_, record)| *record = MatchRecord::default());
     }
 
     /// The node lost the entries that it acknowledged up to `term`. Leaders of those terms may lower its
@@ -105,6 +103,7 @@ impl Monotonicity {
         findings: &mut Findings,
     ) {
         let peers = std::mem::take(&mut self.active_peers[at.node.slot()]);
+        // Only peers that this step exchanged messages with are checked. The audit covers the rest.
         if peers != 0 && after.role == Role::Leader {
             self.check_peers(at, after.term, peers, replica, findings);
         }
@@ -138,23 +137,26 @@ impl Monotonicity {
     ) {
         let Some(progress) = replica.progress(peer) else { return };
         findings.exercise(Check::MatchIndex);
-        let (index, next) = (progress.match_index, progress.next_index);
-        let matched = &mut self.match_indexes[at.node.slot() * self.voters + peer.slot()];
-        if index < matched.index
+        let (index, next_index) = (progress.match_index, progress.next_index);
+        let highest = &mut self.match_indexes[at.node.slot() * self.voters + peer.slot()];
+        // A leader may lower the matchIndex of a peer that has lost its disk.
+        if index < highest.index
             && !self.wiped.iter().any(|&(node, wiped_term)| node == peer && term <= wiped_term)
         {
-            let before = *matched;
-            let fact = move |at, index| Evidence::new(at, Statement::MatchIndex { term, index, peer });
-            let facts = move || vec![fact(before.at, before.index), fact(at, index)];
-            findings.report(Property::Monotonicity, at, facts);
-        } else if next <= index {
-            let matched = Statement::MatchIndex { term, index, peer };
-            let next = Statement::NextIndex { term, index: next, peer };
-            let facts = move || vec![Evidence::new(at, matched), Evidence::new(at, next)];
-            findings.report(Property::Monotonicity, at, facts);
+            let before = *highest;
+            let match_evidence =
+                move |at, index| Evidence::new(at, Statement::MatchIndex { term, index, peer });
+            let evidence = move || vec![match_evidence(before.at, before.index), match_evidence(at, index)];
+            findings.report(Property::Monotonicity, at, evidence);
+        } else if next_index <= index {
+            let match_statement = Statement::MatchIndex { term, index, peer };
+            let next_statement = Statement::NextIndex { term, index: next_index, peer };
+            let evidence =
+                move || vec![Evidence::new(at, match_statement), Evidence::new(at, next_statement)];
+            findings.report(Property::Monotonicity, at, evidence);
         }
-        if index > matched.index {
-            *matched = MatchRecord { index, at };
+        if index > highest.index {
+            *highest = MatchRecord { index, at };
         }
     }
 
@@ -185,6 +187,6 @@ fn report(step: &ObservedStep, findings: &mut Findings) {
     } else {
         [(step.at, last(after.last_index)), (step.at, commit(after.commit_index))]
     };
-    let facts = || facts.into_iter().map(|(at, statement)| Evidence::new(at, statement)).collect();
-    findings.report(Property::Monotonicity, step.at, facts);
+    let evidence = || facts.into_iter().map(|(at, statement)| Evidence::new(at, statement)).collect();
+    findings.report(Property::Monotonicity, step.at, evidence);
 }

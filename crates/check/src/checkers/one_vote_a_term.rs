@@ -1,4 +1,4 @@
-//! One vote a term (§5.2): a node votes for at most one candidate in a term, even if it restarts.
+//! One vote per term (§5.2): a node votes for at most one candidate in a term, even across restarts.
 //!
 //! A vote is a granted reply, or a RequestVote that the node sends as candidate. The vote on a node's disk does not
 //! count, because some libraries store the leader there. Such a library may also grant a late request of the leader. So
@@ -59,6 +59,7 @@ impl OneVoteATerm {
         findings.observe(Property::OneVoteATerm);
         let (voter, term, vote) = (at.node, info.term, Vote { candidate, at });
         let first = *self.votes[voter.slot()].get_or_insert_with(term, || vote);
+        // A second vote for the term's established leader cannot elect another leader.
         if first.candidate != candidate && leader() != Some(candidate) {
             let evidence =
                 |vote: Vote| Evidence::new(vote.at, Statement::Voted { candidate: vote.candidate, term });
@@ -77,6 +78,7 @@ impl OneVoteATerm {
         leader: Option<NodeId>,
         findings: &mut Findings,
     ) {
+        // A vote that was never sent cannot have been counted.
         let Some(vote) = self.votes[at.node.slot()].get(term) else { return };
         if vote.candidate == candidate && leader.map_or(candidate != at.node, |leader| leader == candidate) {
             findings.report(Property::OneVoteATerm, at, || {

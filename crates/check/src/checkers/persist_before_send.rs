@@ -48,24 +48,25 @@ struct PendingAck {
 impl PersistBeforeSend {
     pub(crate) fn reset(&mut self, voters: usize) {
         self.nodes.resize_with(voters, SenderState::default);
-        for node in &mut self.nodes {
-            (node.term, node.vote, node.at) = (0, None, At::default());
-            node.unsynced_candidacy = None;
-            node.pending_acks.clear();
+        for sender in &mut self.nodes {
+            (sender.term, sender.vote, sender.at) = (0, None, At::default());
+            sender.unsynced_candidacy = None;
+            sender.pending_acks.clear();
         }
     }
 
     pub(crate) fn on_durable(&mut self, at: At, term: Term, vote: Option<NodeId>) {
-        let node = &mut self.nodes[at.node.slot()];
-        (node.term, node.vote, node.at) = (term, vote, at);
-        node.unsynced_candidacy =
-            node.unsynced_candidacy.filter(|&term| !node.is_durable(term, Some(at.node)));
+        let sender = &mut self.nodes[at.node.slot()];
+        (sender.term, sender.vote, sender.at) = (term, vote, at);
+        // Once the self-vote or a later term is durable, a crash cannot free the node to vote again.
+        sender.unsynced_candidacy =
+            sender.unsynced_candidacy.filter(|&term| !sender.is_durable(term, Some(at.node)));
     }
 
     /// The vote in `term` that is on the node's disk.
     pub(crate) fn durable_vote(&self, node: NodeId, term: Term) -> Option<NodeId> {
-        let node = &self.nodes[node.slot()];
-        node.vote.filter(|_| node.term == term)
+        let sender = &self.nodes[node.slot()];
+        sender.vote.filter(|_| sender.term == term)
     }
 
     /// Returns true if the message promises a term or a vote that is not durable.
@@ -79,10 +80,12 @@ impl PersistBeforeSend {
         findings: &mut Findings,
     ) -> bool {
         findings.observe(Property::PersistBeforeSend);
-        let node = &mut self.nodes[at.node.slot()];
+        let sender = &mut self.nodes[at.node.slot()];
+        // The acknowledged entries are known only at the end of the step, so record what the disk
+        // holds now and compare it then.
         if let Some(index) = info.acknowledged.filter(|&index| index > 0) {
             findings.exercise(Check::Acknowledgements);
-            node.pending_acks.push(PendingAck {
+            sender.pending_acks.push(PendingAck {
                 term: info.term,
                 index,
                 durable_id: log.durable(index),
@@ -90,12 +93,12 @@ impl PersistBeforeSend {
                 at,
             });
         }
-        if node.is_durable(info.term, one_vote_a_term::voted_candidate(at, to, info))
-            || node.may_send_unsynced(info, log)
+        if sender.is_durable(info.term, one_vote_a_term::voted_candidate(at, to, info))
+            || sender.may_send_unsynced(info, log)
         {
             return false;
         }
-        findings.report(Property::PersistBeforeSend, at, || node.evidence(at, to, info));
+        findings.report(Property::PersistBeforeSend, at, || sender.evidence(at, to, info));
         true
     }
 
@@ -108,10 +111,10 @@ impl PersistBeforeSend {
     /// Reports a node that needed its own vote to become leader of `term`, if that vote is not durable.
     #[cold]
     pub(crate) fn check_own_vote(&self, at: At, term: Term, findings: &mut Findings) {
-        let node = &self.nodes[at.node.slot()];
+        let sender = &self.nodes[at.node.slot()];
         if self.has_unsynced_vote(at.node, term) {
             let request = MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() };
-            findings.report(Property::PersistBeforeSend, at, || node.evidence(at, at.node, &request));
+            findings.report(Property::PersistBeforeSend, at, || sender.evidence(at, at.node, &request));
         }
     }
 
@@ -132,6 +135,7 @@ impl PersistBeforeSend {
     ) {
         let acks = &mut self.nodes[at.node.slot()].pending_acks;
         for ack in &*acks {
+            // The disk must have held these very entries, not older ones at the same indexes.
             let is_durable = ack.durable_id.is_some() && ack.durable_id == log.memory.id(ack.index);
             if !is_durable && !ack.is_superseded(replica) {
                 findings.report(Property::PersistBeforeSend, at, || ack.evidence());
@@ -146,6 +150,7 @@ impl PersistBeforeSend {
         let sender = &mut self.nodes[node.slot()];
         sender.pending_acks.clear();
         sender.unsynced_candidacy.take()?;
+        // If the disk has a self-vote for its term, that one survives and only later ones are lost.
         Some(sender.term.saturating_add(Term::from(sender.vote == Some(node))))
     }
 }
@@ -154,6 +159,7 @@ impl SenderState {
     /// Returns true if the disk has this term and vote, or a later term.
     #[inline]
     fn is_durable(&self, term: Term, vote: Option<NodeId>) -> bool {
+        // With a later term on disk, the node can never vote in this term again (§5.1).
         self.term >= term && (vote.is_none() || self.term > term || self.vote == vote)
     }
 

@@ -41,6 +41,7 @@ impl SnapshotAssembly {
     }
 
     pub(crate) fn store(&mut self, chunk: Chunk) {
+        // A numbered chunk shows that this snapshot is not sent in a single message.
         self.unnumbered.take_if(|index| *index == chunk.index);
         // Chunk 1 starts a new file (figure 13).
         if chunk.number == 1 {
@@ -50,6 +51,7 @@ impl SnapshotAssembly {
             Ok(position) => self.chunks[position] = chunk,
             Err(position) => self.chunks.insert(position, chunk),
         }
+        // Record completion now, because the next snapshot may replace the chunks before the restore.
         if self.chunks.len() >= chunk.count as usize && self.first_bad_chunk(chunk.at, chunk.index).is_none()
         {
             self.complete.push(chunk.index);
@@ -69,11 +71,12 @@ impl SnapshotAssembly {
                 vec![Evidence::new(at, Statement::RestoresSnapshot { index }), first_bad_chunk]
             });
         }
+        // The chunks of a newer snapshot may already be arriving, so keep those.
         self.chunks.retain(|chunk| chunk.index > index);
         self.complete.retain(|complete| *complete > index);
     }
 
-    /// The first missing or foreign chunk of a snapshot. `NotLinearizable` also if the file has no chunk of it.
+    /// The first missing or foreign chunk of a snapshot. `None` also if the file has no chunk of it.
     fn first_bad_chunk(&self, at: At, index: Index) -> Option<Evidence> {
         let count = self.chunks.iter().rfind(|chunk| chunk.index == index)?.count;
         let mut chunks = self.chunks.iter();
@@ -81,6 +84,7 @@ impl SnapshotAssembly {
             Some(chunk) if chunk.index != index => {
                 Some(Evidence::new(chunk.at, Statement::StoredChunk { number, index: chunk.index }))
             }
+            // A chunk with a different count is from another split of the snapshot, and counts as missing.
             Some(chunk) if chunk.count == count => None,
             Some(_) | None => Some(Evidence::new(at, Statement::MissingChunk { number, count })),
         })

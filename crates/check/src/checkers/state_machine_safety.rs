@@ -76,7 +76,7 @@ impl StateMachineSafety {
         self.applied.len() as Index
     }
 
-    /// The first application of an index; `NotLinearizable` if no node has applied it.
+    /// The first application of an index; `None` if no node has applied it.
     #[inline]
     pub(crate) fn first(&self, index: Index) -> Option<&Application> {
         self.applied.get(row_of(index))
@@ -90,9 +90,9 @@ impl StateMachineSafety {
             Some(first) if first.matches(&current) => {}
             Some(first) => {
                 let first = *first;
-                let before = self.first(index - 1).map_or(0, |before| before.state_hash);
+                let previous = self.first(index - 1).map_or(0, |previous| previous.state_hash);
                 findings.report(Property::StateMachineSafety, current.at, move || {
-                    divergence_evidence(index, before, first, current)
+                    divergence_evidence(index, previous, first, current)
                 });
             }
             None if row_of(index) == self.applied.len() => {
@@ -113,6 +113,7 @@ impl StateMachineSafety {
 
     /// Checks a restored snapshot. `claimed` is the last index that the snapshot claims to cover.
     pub(crate) fn on_restore(&mut self, at: At, claimed: Index, state: State, findings: &mut Findings) {
+        // Continue from the snapshot's actual state, so that a wrong claim is not also reported as a gap.
         self.positions[at.node.slot()] = AppliedPosition::new(state.applied, at);
         self.check_snapshot(at, Statement::RestoresSnapshot { index: claimed }, (claimed, state), findings);
     }
@@ -128,6 +129,7 @@ impl StateMachineSafety {
     ) {
         findings.observe(Property::StateMachineSafety);
         let first = self.first(state.applied).copied();
+        // A snapshot must hold exactly the state at its last index (§7).
         if state.applied != claimed || first.is_some_and(|first| first.state_hash != state.hash) {
             findings.report(Property::StateMachineSafety, at, || {
                 vec![Evidence::new(at, action), snapshot_mismatch(at, claimed, state, first)]
@@ -185,16 +187,22 @@ fn report_gap(
     });
 }
 
-/// The two different applications of an index. If the commands are equal, the states or the results differ. `before` is
-/// the hash of the state before the entry.
-fn divergence_evidence(index: Index, before: u64, first: Application, second: Application) -> Vec<Evidence> {
+/// The two different applications of an index. If the commands are equal, the states or the results
+/// differ. `previous_hash` is the hash of the state before the entry.
+fn divergence_evidence(
+    index: Index,
+    previous_hash: u64,
+    first: Application,
+    second: Application,
+) -> Vec<Evidence> {
     let same_command = first.command == second.command;
     let same_state = first.state_hash == second.state_hash;
     let evidence = |applied: Application| {
         let effect = match (same_command, same_state) {
+            // Different commands already explain the violation, so the result and state are omitted.
             (false, _) => Effect::Untold,
             (true, true) => Effect::Result(applied.result),
-            (true, false) if applied.state_hash == before => Effect::SameState(before),
+            (true, false) if applied.state_hash == previous_hash => Effect::SameState(previous_hash),
             (true, false) => Effect::State(applied.state_hash),
         };
         Evidence::new(applied.at, Statement::Applied { index, command: applied.command, then: effect })

@@ -1,7 +1,7 @@
 //! Tracks each node's last contact with a leader, for two rules about elections.
 //!
-//! - Stays with leader (thesis §4.2.3): with CheckQuorum, a node with an active leader does not vote for
-//!   a candidate, unless that leader sent the candidate TimeoutNow (§3.10). Leases depend on this.
+//! - Leader stickiness (thesis §4.2.3): with CheckQuorum, a node with an active leader does not vote
+//!   for a candidate, unless that leader sent the candidate TimeoutNow (§3.10). Leases depend on this.
 //! - A node with an active leader grants no pre-vote; `pre_vote_by_the_rule` checks this.
 //!
 //! A leader is active for the min election timeout after each of its messages, by the receiver's clock;
@@ -119,10 +119,12 @@ impl StaysWithLeader {
         let voter = &self.voters[at.node.slot()];
         let is_from_leader = matches!(info.kind, Kind::AppendEntries | Kind::InstallSnapshot)
             || voter.survives_restart && voter.has_strict_lease && info.kind.standard_name() == "Heartbeat";
+        // A message from a deposed leader does not count as contact (§5.1).
         if is_from_leader && info.term >= term {
             let voter = &mut self.voters[at.node.slot()];
             (voter.contact, voter.has_replied) = (Some((at, from, info.term)), false);
         } else if info.kind == Kind::RequestVote {
+            // A transfer target may be elected despite an active leader, but only for the next term.
             let is_transfer = self
                 .timeout_nows
                 .iter()
@@ -159,6 +161,7 @@ impl StaysWithLeader {
     /// Checks that a granted vote was not requested while the node had an active leader.
     pub(crate) fn on_vote(&mut self, at: At, candidate: NodeId, findings: &mut Findings) {
         let Voter { is_sticky, last_request, .. } = self.voters[at.node.slot()];
+        // Basic Raft may vote at any time. Only a node that declares stickiness is bound by it.
         if !is_sticky {
             return;
         }
@@ -174,6 +177,7 @@ impl StaysWithLeader {
     /// Forgets a crashed node's leader contact, unless its promise survives restarts.
     pub(crate) fn on_crash(&mut self, node: NodeId) {
         let voter = &mut self.voters[node.slot()];
+        // A lease may outlast the crash of a node that backs it (thesis §6.4.1).
         voter.contact = voter.contact.filter(|_| voter.survives_restart);
         (voter.is_sticky, voter.last_request) = (false, None);
     }

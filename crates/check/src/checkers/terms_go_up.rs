@@ -1,6 +1,6 @@
-//! Terms go up (§5.1): a running node's term never decreases. After a restart, it is not below any term
-//! that the node had persisted, or promised in a message. `persist_before_send` decides which messages
-//! are promises.
+//! Term monotonicity (§5.1): a running node's term never decreases. After a restart, it is not below
+//! any term that the node had persisted, or promised in a message. `persist_before_send` decides which
+//! messages are promises.
 //!
 //! The checker remembers the highest term that each node has promised or stored.
 

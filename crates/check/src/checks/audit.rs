@@ -15,9 +15,15 @@ use crate::state::quorums::Quorums;
 use crate::types::{At, Index, NodeId};
 
 /// Compares a replica's log with the changes that it reported.
-pub(crate) fn check_log(at: At, replica: &(impl Observe + ?Sized), check_log: &Log, findings: &mut Findings) {
+pub(crate) fn check_log(
+    at: At,
+    replica: &(impl Observe + ?Sized),
+    tracked_log: &Log,
+    findings: &mut Findings,
+) {
     findings.observe(Property::Audit);
-    let (state, tracked_last) = (replica.look(), check_log.memory.last_index());
+    let (state, tracked_last) = (replica.look(), tracked_log.memory.last_index());
+    // A replica in the middle of a step may have a pending change, which explains a different length.
     if state.changed_from.is_none() && state.last_index != tracked_last {
         report_unreported_change(at, tracked_last, state.last_index, findings);
     }
@@ -25,10 +31,11 @@ pub(crate) fn check_log(at: At, replica: &(impl Observe + ?Sized), check_log: &L
     let first = replica.snapshot().0.saturating_add(1);
     for index in first..=tracked_last.min(state.last_index).min(last_unchanged) {
         let entry = replica.entry(index);
-        if Some(check_log.memory.id_after(index - 1, entry)) != check_log.memory.id(index) {
+        // Prefix ids are chained, so all later ids would differ too. Report only the first.
+        if Some(tracked_log.memory.id_after(index - 1, entry)) != tracked_log.memory.id(index) {
             findings.report(Property::Audit, at, || {
-                let holds = Statement::Holds { index, entry, after_others: false };
-                vec![Evidence::new(at, Statement::ReportedOther { index }), Evidence::new(at, holds)]
+                let actual = Statement::Holds { index, entry, after_others: false };
+                vec![Evidence::new(at, Statement::ReportedOther { index }), Evidence::new(at, actual)]
             });
             return;
         }
@@ -48,6 +55,7 @@ pub(crate) fn report_unreported_change(at: At, tracked_last: Index, last: Index,
 pub(crate) fn check_recovered_log(at: At, log: &Log, changed_from: Option<Index>, findings: &mut Findings) {
     findings.observe(Property::Audit);
     let last_durable = log.last_durable();
+    // A node may change its log in its first step, so compare only the part before that change.
     let common_index = changed_from.map_or(last_durable, |from| from.saturating_sub(1).min(last_durable));
     let length_differs = changed_from.is_none() && log.memory.last_index() != last_durable;
     if log.memory.id(common_index) != log.durable(common_index) || length_differs {
@@ -84,6 +92,7 @@ pub(crate) fn check_log_pair<R: Observe + ?Sized>(
     let mut prefix_matches = true;
     for index in common.saturating_add(1)..=last {
         let (entry_a, entry_b) = (a.entry(index), b.entry(index));
+        // Logs may diverge, but must not share a term at any index after they do (§5.3).
         if entry_a.term == entry_b.term && (entry_a != entry_b || !prefix_matches) {
             findings.report(Property::LogMatching, at, || {
                 let evidence =
@@ -97,7 +106,13 @@ pub(crate) fn check_log_pair<R: Observe + ?Sized>(
 }
 
 /// Checks that a quorum of disks holds every committed index.
-pub(crate) fn commits(at: At, commits: &Commits, logs: &[Log], quorums: &Quorums, findings: &mut Findings) {
+pub(crate) fn check_commits(
+    at: At,
+    commits: &Commits,
+    logs: &[Log],
+    quorums: &Quorums,
+    findings: &mut Findings,
+) {
     for index in 1..=commits.last_index() {
         let id = commits.id(index).expect("committed indexes have ids");
         let holders = durable_holders(logs, index, id);

@@ -15,16 +15,16 @@ use crate::membership::Membership;
 use crate::observe::{Kind, MessageInfo, Observation, Observe};
 use crate::types::{At, Command, NodeId, Term};
 
-/// The checkers and the claims of unfinished steps.
+/// The checkers that verify a node's claims, and the claims of unfinished steps.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Extensions {
+pub(super) struct ClaimCheckers {
     pub(super) changes: AcknowledgedChanges,
     pub(super) reads: ReadQuorum,
     pub(super) assemblies: Vec<SnapshotAssembly>,
     pub(super) configurations: Configurations,
     pub(super) transfers: CompletedTransfers,
     pub(super) pre_votes: PreVoteQuorum,
-    claims: Vec<(At, Claim)>,
+    pending_claims: Vec<(At, Claim)>,
     /// Whether any checker needs [`Checks::delivered`].
     pub(super) tracks_messages: bool,
     /// The nodes that are configured for ReadIndex, and for leases, as sets.
@@ -43,7 +43,7 @@ pub(super) enum Claim {
     Snapshot(IndexedConfig),
 }
 
-impl Extensions {
+impl ClaimCheckers {
     pub(super) fn reset(&mut self, nodes: usize) {
         self.changes.reset();
         self.reads.reset(nodes);
@@ -52,7 +52,7 @@ impl Extensions {
         self.configurations.reset();
         self.transfers.reset(nodes);
         self.pre_votes.reset(nodes);
-        self.claims.clear();
+        self.pending_claims.clear();
         (self.tracks_messages, self.read_index, self.leases, self.misconfigured) = (false, 0, 0, 0);
     }
 
@@ -65,7 +65,7 @@ impl Extensions {
         self.assemblies[node.slot()].clear();
         self.transfers.on_crash(node);
         self.pre_votes.on_crash(node);
-        self.claims.retain(|(at, _)| at.node != node);
+        self.pending_claims.retain(|(at, _)| at.node != node);
     }
 
     #[inline(never)]
@@ -81,13 +81,13 @@ impl Extensions {
     pub(super) fn on_receive_named(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) {
         match info.kind.standard_name() {
             "PreVoteReply" => self.pre_votes.on_reply(at, from, info, term),
-            "TimeoutNow" => self.pre_votes.mark_target(at.node),
+            "TimeoutNow" => self.pre_votes.mark_transfer_target(at.node),
             _ => {}
         }
     }
 
     #[inline(never)]
-    fn delivered(&mut self, at: At, from: NodeId, sent_in: u32, info: &MessageInfo) {
+    fn on_deliver(&mut self, at: At, from: NodeId, sent_in: u32, info: &MessageInfo) {
         self.reads.on_receive(at, from, sent_in);
         // A new leader can be heard before the step of its election ends, or crash in that step.
         if self.transfers.has_pending()
@@ -96,6 +96,7 @@ impl Extensions {
         {
             self.transfers.record_leader(from, info.term);
         }
+        // A snapshot without a chunk number is whole, so stored chunks must not make it look incomplete.
         if info.kind == Kind::InstallSnapshot
             && info.entries == 0
             && self.assemblies[at.node.slot()].has_chunks()
@@ -110,13 +111,13 @@ impl Checks {
     #[inline]
     pub fn delivered(&mut self, at: At, from: NodeId, sent_in: u32, info: &MessageInfo) {
         self.received(at, from, info);
-        if self.extensions.tracks_messages {
-            self.extensions.delivered(at, from, sent_in, info);
+        if self.claim_checks.tracks_messages {
+            self.claim_checks.on_deliver(at, from, sent_in, info);
         }
     }
 
-    pub(super) fn defer_claim(&mut self, at: At, defer_claim: Claim) {
-        self.extensions.claims.push((at, defer_claim));
+    pub(super) fn defer_claim(&mut self, at: At, claim: Claim) {
+        self.claim_checks.pending_claims.push((at, claim));
         self.features.mark_pending(at.node);
     }
 
@@ -128,18 +129,21 @@ impl Checks {
         state: &Observation,
         replica: &(impl Observe + ?Sized),
     ) {
-        let Self { extensions, quorums, findings, .. } = self;
-        let history =
-            |log| ConfigHistory { configurations: &extensions.configurations, log, initial: quorums.initial };
-        for (at, claim) in extensions.claims.extract_if(.., |(at, _)| at.node == node) {
+        let Self { claim_checks, quorums, findings, .. } = self;
+        let config_history = |log| ConfigHistory {
+            configurations: &claim_checks.configurations,
+            log,
+            initial: quorums.initial,
+        };
+        for (at, claim) in claim_checks.pending_claims.extract_if(.., |(at, _)| at.node == node) {
             match claim {
                 Claim::Change(members, durable) => {
                     // A system that stores configurations in its own format shows only the one that it uses.
-                    let is_opaque = extensions.configurations.is_empty()
+                    let is_opaque = claim_checks.configurations.is_empty()
                         && replica.membership().is_none_or(|used| used != quorums.initial);
                     if quorums.is_dynamic && !is_opaque {
-                        let committed = history(self.commits.log());
-                        extensions.changes.on_acknowledge(
+                        let committed = config_history(self.commits.log());
+                        claim_checks.changes.on_acknowledge(
                             at,
                             (members, durable),
                             &committed,
@@ -148,22 +152,24 @@ impl Checks {
                         );
                     }
                 }
-                Claim::Transfer(to, claim) => extensions.transfers.on_end(at, to, claim, state, findings),
+                Claim::Transfer(to, claim) => claim_checks.transfers.on_end(at, to, claim, state, findings),
                 Claim::Read { command, has_lease } => {
+                    // Only a strict lease has known rules. Other lease reads are checked for freshness alone.
                     if let Some(read) =
                         self.history.get(command).filter(|_| !has_lease || replica.has_strict_lease())
                     {
-                        extensions.reads.check_leader_read(at, &read, quorums, has_lease, findings);
+                        claim_checks.reads.check_leader_read(at, &read, quorums, has_lease, findings);
                     }
                 }
                 Claim::FollowerRead(command) => {
                     if let Some(read) = self.history.get(command) {
-                        extensions.reads.check_follower_read(at, &read, quorums, findings);
+                        claim_checks.reads.check_follower_read(at, &read, quorums, findings);
                     }
                 }
                 Claim::Snapshot(config) => {
+                    // Without membership changes, a snapshot need not store a configuration.
                     if quorums.is_dynamic {
-                        history(self.commits.log()).check_snapshot(at, config, findings);
+                        config_history(self.commits.log()).check_snapshot(at, config, findings);
                     }
                 }
             }

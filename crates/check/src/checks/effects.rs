@@ -21,7 +21,7 @@ use crate::types::{At, Command, Index, NodeId};
 pub(super) struct CommitEffects {
     /// The highest index that was found durable on a quorum. Later losses are reported by other checkers.
     durable_index: Index,
-    /// The effect that reached `durable`.
+    /// The effect that raised `durable_index` to its current value.
     reached_by: Option<CountedEffect>,
     /// The effects whose verdict waits for their node's configuration.
     pending: Vec<(CountedEffect, EffectKind)>,
@@ -88,6 +88,7 @@ impl Checks {
     #[inline]
     pub fn on_reply(&mut self, at: At, command: Command, index: Index) {
         self.findings.observe(Property::AcknowledgedMeansKept);
+        // Up to `durable_index`, the disks have already been counted.
         if index > self.effects.durable_index && !self.effects.ignores_replies {
             self.count_disks(at, index, EffectKind::Reply(command));
         }
@@ -130,6 +131,7 @@ impl Checks {
     #[inline]
     fn holders_now(&self, node: NodeId, index: Index) -> u64 {
         let holders_of = |id| durable_holders(&self.logs, index, id);
+        // A committed entry is identified by the committed log, whatever this node holds.
         if let Some(id) = self.commits.id(index) {
             return holders_of(id);
         }
@@ -151,13 +153,15 @@ impl Checks {
     fn record_unobserved_configs(&mut self, replica: &(impl Observe + ?Sized)) {
         let state = replica.look();
         let first = state.changed_from.unwrap_or(Index::MAX).max(replica.snapshot().0.saturating_add(1));
+        // Cap the scan, because a faulty replica may report a huge last index.
         for index in (first..=state.last_index).take(MAX_CHANGE_LEN as usize) {
             if let Some(members) = replica.entry(index).command.and_then(Membership::from_command) {
                 self.quorums.record(index, members);
             }
         }
         // A system that stores configurations in its own format shows only the one that it uses.
-        if let Some(members) = replica.membership().filter(|_| self.extensions.has_opaque_configurations()) {
+        if let Some(members) = replica.membership().filter(|_| self.claim_checks.has_opaque_configurations())
+        {
             self.quorums.record_used(state.last_index, members);
         }
     }
@@ -168,6 +172,7 @@ impl Checks {
         while let Some(position) = self.effects.pending.iter().position(|(effect, _)| effect.at.node == node)
         {
             let (effect, kind) = self.effects.pending.remove(position);
+            // The leader's configuration at that moment is unknown, so any plausible one is accepted.
             if !self.quorums.is_any_quorum(effect.holders) && !self.quorums.is_active_quorum(effect.holders) {
                 self.report_not_durable(effect, kind);
             }

@@ -49,9 +49,11 @@ impl FeatureCheckers {
     pub(super) fn on_send(&mut self, at: At, to: NodeId, info: &MessageInfo) {
         let is_pre_vote = self.pre_vote_by_the_rule.on_send(at, to, info);
         let is_timeout_now = self.transfer_by_the_rule.on_send(at, to, info.kind);
+        // Checking a grant requires the voter's last leader contact, which is not tracked by default.
         if is_pre_vote {
             self.stays_with_leader.enable();
         }
+        // Voters may now elect the target despite their active leader (thesis §4.2.3).
         if is_timeout_now {
             self.stays_with_leader.record_timeout_now(to, info.term);
         }
@@ -109,11 +111,11 @@ impl Checks {
     /// Updates the election-related checkers after a node's role or term has changed.
     #[inline(never)]
     pub(super) fn on_role_or_term_change(&mut self, step: &ObservedStep) {
-        let Self { extensions, quorums, findings, .. } = self;
+        let Self { claim_checks, quorums, findings, .. } = self;
         let at = step.at;
         if step.became_leader() {
-            extensions.reads.on_elected(at);
-            extensions.transfers.record_leader(at.node, step.after.term);
+            claim_checks.reads.on_elected(at);
+            claim_checks.transfers.record_leader(at.node, step.after.term);
         }
         // The first observation after a start shows a recovered term, not a new one.
         if step.after.term <= step.before.term || self.nodes.up & at.node.bit() == 0 {
@@ -121,17 +123,18 @@ impl Checks {
         }
         let leader =
             self.features.stays_with_leader.acknowledged_leader(at, step.before.term, step.before.role);
-        extensions.pre_votes.on_term_change(
+        claim_checks.pre_votes.on_term_change(
             step,
             findings.triage.handled_message(at),
             leader,
             quorums,
             findings,
         );
+        // With a fixed membership, every node is a voter and may be a candidate.
         if quorums.is_dynamic && step.after.role == Role::Candidate {
             let log = &self.logs[at.node.slot()].memory;
             let history =
-                ConfigHistory { configurations: &extensions.configurations, log, initial: quorums.initial };
+                ConfigHistory { configurations: &claim_checks.configurations, log, initial: quorums.initial };
             history.check_candidate(step, quorums.config_of(at.node), findings);
         }
     }
@@ -139,6 +142,7 @@ impl Checks {
     /// Checks for an erased vote when a node persists `term` without one, together with `appended`.
     #[cold]
     pub(super) fn persisted_no_vote(&mut self, at: At, term: Term, appended: &[Entry]) {
+        // If the disk had no vote for this term, nothing was erased.
         let Some(candidate) = self.persist_before_send.durable_vote(at.node, term) else { return };
         let last_index = self.logs[at.node.slot()].memory.last_index();
         let last_entry = || (last_index > 0).then(|| self.entry_in_memory(at.node, last_index)).flatten();

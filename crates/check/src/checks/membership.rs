@@ -18,14 +18,14 @@ impl Checks {
     /// Records a request to the node to change the configuration to `members`.
     pub fn change_requested(&mut self, at: At, members: Membership) {
         let applied = self.nodes.last[at.node.slot()].state.last_applied;
-        self.extensions.changes.on_request(at.node, members, applied);
+        self.claim_checks.changes.on_request(at.node, members, applied);
     }
 
     /// The node reports that the change to `members` is complete.
     pub fn change_acknowledged(&mut self, at: At, members: Membership) {
         let with_holders =
             |(index, id)| DurableEntry { index, holders: durable_holders(&self.logs, index, id) };
-        let entries = self.extensions.configurations.entries_with(members).map(with_holders);
+        let entries = self.claim_checks.configurations.entries_with(members).map(with_holders);
         // Other logs may hold equal entries that were never committed.
         let durable = entries.max_by_key(|entry| (self.quorums.is_any_quorum(entry.holders), entry.index));
         self.defer_claim(at, Claim::Change(members, durable.unwrap_or_default()));
@@ -46,14 +46,16 @@ impl Checks {
         let step = &ObservedStep { after: Observation { last_index, ..step.after }, ..*step };
         let before = self.quorums.observe(node, current);
         if current != before {
+            // A leader may reset the progress of a node that joins, leaves, or is promoted or demoted.
             let voters_of = |members: Membership| members.voters | members.outgoing;
             let unchanged = voters_of(before) & voters_of(current) | before.learners & current.learners;
             self.monotonicity.reset_peers(node, !unchanged);
         }
-        if let Some(Commit { index, status: CommitStatus::New(entries), .. }) = step.commit {
+        if let Some(Commit { index, status: CommitStatus::New(count), .. }) = step.commit {
+            // Of the newly committed entries, only the last configuration remains in effect.
             let config_at =
                 |index| Some((index, Membership::from_command(self.entry_in_memory(node, index)?.command?)?));
-            let committed = (index - entries + 1..=index).rev().find_map(config_at);
+            let committed = (index - count + 1..=index).rev().find_map(config_at);
             committed
                 .into_iter()
                 .for_each(|(index, committed)| self.quorums.record_committed(index, committed));
@@ -69,7 +71,8 @@ impl Checks {
         let log = &self.logs[node.slot()];
         for (offset, entry) in (0..).zip(entries) {
             let index = from.saturating_add(offset);
-            if let Some(members) = self.extensions.configurations.record(index, *entry, || log.durable(index))
+            if let Some(members) =
+                self.claim_checks.configurations.record(index, *entry, || log.durable(index))
             {
                 self.quorums.record(index, members);
             }
@@ -84,18 +87,19 @@ impl Checks {
         (before, was_truncating): (Membership, bool),
         replica: &(impl Observe + ?Sized),
     ) {
-        let Self { extensions, quorums, findings, .. } = self;
+        let Self { claim_checks, quorums, findings, .. } = self;
         let (at, bit, initial) = (step.at, step.at.node.bit(), quorums.initial);
         let (log, snapshot_index) = (&self.logs[at.node.slot()].memory, replica.snapshot().0);
         let is_running = self.nodes.up & bit != 0;
         let from = step.change.map_or(Index::MAX, |change| change.from.max(snapshot_index.saturating_add(1)));
         for index in from..log.last_index().min(step.after.last_index).saturating_add(1) {
             let entry = replica.entry(index);
-            let Some(members) = extensions.configurations.record(index, entry, || log.id(index)) else {
+            let Some(members) = claim_checks.configurations.record(index, entry, || log.id(index)) else {
                 continue;
             };
+            // Check each change once, on the leader that created it, and not in a recovered log.
             if is_running && step.is_leader() && entry.term == step.after.term {
-                ConfigHistory { configurations: &extensions.configurations, log, initial }.check_append(
+                ConfigHistory { configurations: &claim_checks.configurations, log, initial }.check_append(
                     at,
                     entry.term,
                     (index, members),
@@ -105,16 +109,18 @@ impl Checks {
             }
         }
         let members = quorums.config_of(at.node);
+        // A read that is in progress may have been confirmed under the previous configuration.
         if members != before {
-            extensions.reads.retire_config(at, before);
+            claim_checks.reads.retire_config(at, before);
         }
         if snapshot_index > 0 {
             findings.observe(Property::MembersFromLog);
         }
+        // A snapshot beyond what the node had committed or applied must have come from a leader.
         let is_installed = snapshot_index > step.before.commit_index.max(step.before.last_applied);
         // A configuration may take effect one step after it is applied.
         let index = snapshot_index.max(step.before.last_applied.min(step.after.last_applied));
-        let history = ConfigHistory { configurations: &extensions.configurations, log, initial };
+        let history = ConfigHistory { configurations: &claim_checks.configurations, log, initial };
         // `member_changes` checks this in a log without a snapshot.
         let has_truncated =
             step.change.is_some_and(LogChange::removes_entries) || self.member_changes.is_truncating(at.node);
@@ -123,16 +129,17 @@ impl Checks {
         }
         // A node may persist a snapshot first, and adopt its state and configuration after the fsync.
         // Until then it keeps its own, which it may have adopted in a step that changed nothing else.
-        let keeps_config = || members == before || is_running && extensions.configurations.contains(members);
+        let keeps_config =
+            || members == before || is_running && claim_checks.configurations.contains(members);
         let is_restoring =
             step.after.last_applied.max(step.after.commit_index) < snapshot_index && keeps_config();
         if is_restoring || history.allows(at, index, members) || replica.membership().is_none() {
-            extensions.misconfigured &= !bit;
+            claim_checks.misconfigured &= !bit;
             // Report a wrong configuration once, not at every step for as long as it stays wrong.
-        } else if extensions.misconfigured & bit == 0
+        } else if claim_checks.misconfigured & bit == 0
             && (is_installed || !self.member_changes.is_truncating(at.node))
         {
-            extensions.misconfigured |= bit;
+            claim_checks.misconfigured |= bit;
             // Without a snapshot, `member_changes` may have reported the same bug more precisely.
             if snapshot_index > 0
                 || !findings.causes().any(|cause| cause.property() == Property::MembersFromLog)

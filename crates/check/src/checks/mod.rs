@@ -36,7 +36,7 @@ use crate::checkers::persist_before_send::PersistBeforeSend;
 use crate::checkers::reads::fresh_reads::FreshReads;
 use crate::checkers::state_machine_safety::{Application, StateMachineSafety};
 use crate::checkers::terms_go_up::TermsGoUp;
-use crate::checks::claims::Extensions;
+use crate::checks::claims::ClaimCheckers;
 use crate::checks::effects::CommitEffects;
 use crate::checks::elections::FeatureCheckers;
 use crate::coverage::Coverage;
@@ -74,7 +74,7 @@ pub struct Checks {
     persist_before_send: PersistBeforeSend,
     monotonicity: Monotonicity,
     features: FeatureCheckers,
-    extensions: Extensions,
+    claim_checks: ClaimCheckers,
     quorums: Quorums,
     member_changes: MemberChanges,
     fresh_reads: FreshReads,
@@ -85,7 +85,7 @@ pub struct Checks {
 /// The first application of an index in a run, and its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FirstApplied {
-    /// The command; `NotLinearizable` if the entry has none.
+    /// The command; `None` if the entry has none.
     pub command: Option<Command>,
     /// The state machine's result.
     pub result: Value,
@@ -127,7 +127,7 @@ impl Checks {
         self.persist_before_send.reset(nodes);
         self.monotonicity.reset(nodes);
         self.features.reset(nodes);
-        self.extensions.reset(nodes);
+        self.claim_checks.reset(nodes);
         self.quorums.reset(voters);
         self.member_changes.reset(nodes);
         self.fresh_reads.reset();
@@ -139,6 +139,7 @@ impl Checks {
     pub fn started(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         let state = replica.look();
         let is_restart = self.nodes.started & at.node.bit() != 0;
+        // The commit index and the role are volatile, so do not compare them across a restart.
         self.nodes.forget(at.node);
         let log = &mut self.logs[at.node.slot()];
         log.recover(replica.snapshot());
@@ -177,7 +178,7 @@ impl Checks {
             Kind::RequestVote | Kind::RequestVoteReply => self.on_send_vote_message(at, to, info),
             Kind::Named(_) => {
                 self.features.on_send(at, to, info);
-                self.extensions.on_send_named(at, to, info.kind);
+                self.claim_checks.on_send_named(at, to, info.kind);
             }
             Kind::AppendEntriesReply => self.features.stays_with_leader.on_reply(at.node, to),
             Kind::InstallSnapshot | Kind::Other => {}
@@ -228,13 +229,14 @@ impl Checks {
         self.findings.triage.on_receive(at, info.kind);
         self.features.stays_with_leader.on_receive(at, from, info, term);
         self.monotonicity.mark_peer(at.node, from);
+        // Adopting a received term must not be mistaken for an election without a pre-vote.
         if info.term > term {
-            self.extensions.pre_votes.received_higher_term(at.node, info);
+            self.claim_checks.pre_votes.on_higher_term(at.node, info);
         }
         if let Kind::Named(_) = info.kind {
             let before = &self.nodes.last[at.node.slot()].state;
             self.features.on_receive(at, from, info, before, &self.logs[at.node.slot()]);
-            self.extensions.on_receive_named(at, from, info, term);
+            self.claim_checks.on_receive_named(at, from, info, term);
         }
     }
 
@@ -254,6 +256,7 @@ impl Checks {
             self.persist_before_send.on_durable(at, term, vote);
         }
         let Some((from, entries)) = suffix else { return };
+        // Appending cannot lose a committed entry, so only an overwrite requires a recount.
         if self.logs[at.node.slot()].write_durable(from, entries) {
             self.on_disk_overwrite(at, from);
         }
@@ -294,6 +297,7 @@ impl Checks {
     ) {
         let application = Application { command, result, state_hash, at };
         let is_first = self.state_machine_safety.on_apply(index, application, &mut self.findings);
+        // The model executes each index once. Other replicas were compared with the first one above.
         if let Some(command) = command.filter(|_| is_first) {
             self.on_first_command_apply(index, command, &application);
         }
@@ -318,12 +322,12 @@ impl Checks {
                 return report_unrequested(at, command, action, &mut self.findings);
             }
         };
-        let last = self.state_machine_safety.last_index();
-        self.linearizability.on_response(&record, last, &self.history, &mut self.findings);
+        let last_applied = self.state_machine_safety.last_index();
+        self.linearizability.on_response(&record, last_applied, &self.history, &mut self.findings);
         self.fresh_reads.on_response(&record, &mut self.findings);
         self.check_unapplied_reply(command);
         // A response for an index that no node has applied was reported above, and confirms nothing.
-        if let Some(index) = record.completed_index().filter(|&index| index <= last) {
+        if let Some(index) = record.completed_index().filter(|&index| index <= last_applied) {
             self.history.mark_completed(index);
             self.acknowledged.on_response(at, command, index);
         }
@@ -333,6 +337,7 @@ impl Checks {
     #[inline(always)]
     pub fn stepped(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         let state = replica.look();
+        // Many steps, such as heartbeats, change nothing observable, so skip the state checkers.
         if state.has_changed(&self.nodes.last[at.node.slot()].state) {
             self.on_state_change(at, &state, replica);
         }
@@ -344,12 +349,13 @@ impl Checks {
         self.coverage.on_crash(&self.nodes.last[at.node.slot()].state);
         self.nodes.forget(at.node);
         self.state_machine_safety.on_crash(at);
-        if let Some(first) = self.persist_before_send.on_crash(at.node) {
-            self.one_vote_a_term.forget_own_votes(at.node, first);
+        // A self-vote that was never durable elected no leader, so the node may vote again in that term.
+        if let Some(first_term) = self.persist_before_send.on_crash(at.node) {
+            self.one_vote_a_term.forget_own_votes(at.node, first_term);
         }
         self.monotonicity.on_crash(at.node);
         self.features.on_crash(at);
-        self.extensions.on_crash(at.node);
+        self.claim_checks.on_crash(at.node);
         self.check_acknowledged(at);
     }
 
@@ -368,6 +374,7 @@ impl Checks {
     /// Reads the logs of all live replicas and compares them with each other and with the recorded data, entry by
     /// entry.
     pub fn audit<R: Observe + ?Sized>(&mut self, at: At, replicas: &[(NodeId, &R)]) {
+        // A crashed node has no in-memory log. Its disk is checked below.
         let is_up = |&(node, _): &(NodeId, &R)| self.nodes.up & node.bit() != 0;
         let live: Vec<(NodeId, &R)> = replicas.iter().copied().filter(is_up).collect();
         live.iter().for_each(|&(node, replica)| self.audit_snapshot(At { node, ..at }, replica));
@@ -375,6 +382,7 @@ impl Checks {
         let known_last_index = |(node, replica): (NodeId, &R)| {
             replica.look().last_index.min(self.logs[node.slot()].memory.last_index())
         };
+        // Compare the shared prefix once, instead of once for every pair of logs.
         let common =
             audit::common_prefix(&live, live.iter().copied().map(known_last_index).min().unwrap_or(0));
         for (i, &(node, replica)) in live.iter().enumerate() {
@@ -390,11 +398,11 @@ impl Checks {
             }
             for &(other, other_replica) in &live[..i] {
                 let last = known_last_index((node, replica)).min(known_last_index((other, other_replica)));
-                let (this, other) = ((at, replica), (At { node: other, ..at }, other_replica));
-                audit::check_log_pair(this, other, (common, last), findings);
+                let (node_log, other_log) = ((at, replica), (At { node: other, ..at }, other_replica));
+                audit::check_log_pair(node_log, other_log, (common, last), findings);
             }
         }
-        audit::commits(at, &self.commits, &self.logs, &self.quorums, findings);
+        audit::check_commits(at, &self.commits, &self.logs, &self.quorums, findings);
         self.check_acknowledged(at);
     }
 
@@ -411,7 +419,8 @@ impl Checks {
                 findings,
             );
         };
-        let Some(Effect { index: earlier, .. }) = record.effect else {
+        let Some(Effect { index: first_index, .. }) = record.effect else {
+            // This is the command's first application, so it is linearized at this index.
             let result = self.linearizability.apply(index, record.operation);
             return self.history.record_effect(command, Effect { index, result, at: application.at });
         };
@@ -419,7 +428,7 @@ impl Checks {
             |index| self.state_machine_safety.first(index).expect("lower indexes were applied before");
         let is_latest = self.history.is_latest(command);
         exactly_once::check_duplicate(
-            (earlier, application_at(earlier)),
+            (first_index, application_at(first_index)),
             application_at(index - 1),
             (index, application),
             is_latest,
@@ -430,7 +439,7 @@ impl Checks {
     /// Checks the acknowledged entries again, because a disk or a node may have lost some.
     fn check_acknowledged(&mut self, at: At) {
         self.acknowledged.check_durable(at, &self.logs, &self.commits, &self.quorums, &mut self.findings);
-        self.extensions.changes.check_durable(
+        self.claim_checks.changes.check_durable(
             at,
             &self.logs,
             &self.commits,
@@ -442,6 +451,7 @@ impl Checks {
     /// Handles an observation that differs from the one before.
     #[inline(never)]
     fn on_state_change(&mut self, at: At, state: &Observation, replica: &(impl Observe + ?Sized)) {
+        // Handle the snapshot first: it may replace the log prefix that the reported change builds on.
         let snapshot_changed = self.logs[at.node.slot()].update_snapshot(replica.snapshot());
         let replaced = if snapshot_changed { self.track_snapshot(at, replica) } else { None };
         let log = &self.logs[at.node.slot()];
@@ -470,6 +480,7 @@ impl Checks {
         replica: &(impl Observe + ?Sized),
     ) -> Option<LogChange> {
         let log = &mut self.logs[at.node.slot()];
+        // Reading up to a bogus last index could allocate gigabytes.
         if !reported.is_plausible {
             Monotonicity::report_implausible_log(
                 at,
@@ -488,9 +499,10 @@ impl Checks {
     /// Pairs the observation with the previous one, and records a new commit if the log reaches it.
     #[inline]
     fn observe_step(&mut self, at: At, state: Observation, change: Option<LogChange>) -> ObservedStep {
-        let LastObservation { state: look, at: before_at, committed } = self.nodes.last[at.node.slot()];
+        let LastObservation { state: before, at: before_at, committed } = self.nodes.last[at.node.slot()];
         let memory = &self.logs[at.node.slot()].memory;
         let index = state.commit_index;
+        // A commit index beyond the log is not recorded. The monotonicity checker reports it.
         let advanced = index > committed && index <= state.last_index;
         let commit = memory.id(index).filter(|_| advanced).map(|id| {
             let status = self.commits.record(memory, index);
@@ -499,12 +511,13 @@ impl Checks {
             }
             Commit { previous_index: committed, index, id, status }
         });
-        ObservedStep { at, before: look, before_at, after: state, change, commit }
+        ObservedStep { at, before, before_at, after: state, change, commit }
     }
 
     /// Runs every checker on an observed step, safety properties first.
     #[inline]
     fn check_observation(&mut self, step: &ObservedStep, replica: &(impl Observe + ?Sized)) {
+        // Update the configuration first, because the checkers below count quorums in it.
         if self.quorums.is_dynamic {
             let before =
                 (self.quorums.config_of(step.at.node), self.member_changes.is_truncating(step.at.node));
@@ -520,6 +533,7 @@ impl Checks {
         self.commit_durability.on_step(step, &self.logs, &mut self.quorums, findings);
         let holders_at_commit = |index| self.effects.holders_in_step(step.at, index);
         committed_by_the_rule::on_step(step, &self.logs, &self.quorums, holders_at_commit, replica, findings);
+        // A candidate may request votes before its own is durable, but must not win with that vote.
         if step.became_leader() {
             self.check_own_vote(step.at, step.after.term);
         }
@@ -529,6 +543,7 @@ impl Checks {
         if (step.after.role, step.after.term) != (step.before.role, step.before.term) {
             self.on_role_or_term_change(step);
         }
+        // Record the observation last, because the checkers above read the previous one.
         self.nodes.record(step);
     }
 

@@ -24,7 +24,7 @@ impl Checks {
     #[inline]
     pub fn syncs_in_background(&mut self, node: NodeId) {
         if self.nodes.last[node.slot()].state.role == Role::Follower {
-            self.extensions.pre_votes.defers_messages(node);
+            self.claim_checks.pre_votes.mark_deferring(node);
         }
     }
 }

@@ -13,14 +13,14 @@ use crate::property::Property;
 use crate::types::{Command, Index};
 
 impl Checks {
-    /// The operation of a command; `NotLinearizable` if no client sent it.
+    /// The operation of a command; `None` if no client sent it.
     #[must_use]
     #[inline]
     pub fn operation(&self, command: Command) -> Option<Operation> {
         self.history.operation(command)
     }
 
-    /// The first application of `index` by any node; `NotLinearizable` if no node has applied it.
+    /// The first application of `index` by any node; `None` if no node has applied it.
     #[must_use]
     #[inline]
     pub fn first_applied(&self, index: Index) -> Option<FirstApplied> {

@@ -73,7 +73,7 @@ impl Checks {
     /// message. Call this when the node starts and when its clock rate changes.
     pub fn set_min_election_timeout(&mut self, node: NodeId, time: Nanos) {
         self.features.stays_with_leader.set_timeout(node, time);
-        self.extensions.reads.set_timeout(node, time);
+        self.claim_checks.reads.set_timeout(node, time);
     }
 
     /// The node's election timer has fired, perhaps early because the simulator forced it. A node without

@@ -30,6 +30,7 @@ impl Checks {
         tail: &[Entry],
     ) {
         let Some(log) = self.log_with_entry(index, term) else {
+            // A single voter can write, apply and compact an entry in one step, before it is observed.
             if !self.is_durable_but_unobserved(at.node, index) {
                 return self.report_unknown_snapshot(at, index, term);
             }
@@ -67,23 +68,24 @@ impl Checks {
     /// snapshot claims to cover.
     pub fn restored(&mut self, at: At, index: Index, state: State) {
         self.state_machine_safety.on_restore(at, index, state, &mut self.findings);
-        self.extensions.assemblies[at.node.slot()].on_restore(at, index, &mut self.findings);
+        self.claim_checks.assemblies[at.node.slot()].on_restore(at, index, &mut self.findings);
     }
 
     /// The node stores chunk `number` of `count` of the snapshot up to `index`. Chunk 1 starts a new file.
     pub fn stored_chunk(&mut self, at: At, index: Index, number: u32, count: u32) {
         self.findings.exercise(Check::SnapshotChunks);
-        self.extensions.assemblies[at.node.slot()].store(Chunk { at, index, number, count });
-        self.extensions.tracks_messages = true;
+        self.claim_checks.assemblies[at.node.slot()].store(Chunk { at, index, number, count });
+        // From now on, a snapshot that arrives in one message must be told apart from a chunked one.
+        self.claim_checks.tracks_messages = true;
     }
 
     /// Hashes the chunks that the node has stored, which are part of its state in an exhaustive search.
     pub fn hash_chunks(&self, node: NodeId, hasher: &mut impl Hasher) {
-        self.extensions.assemblies[node.slot()].fingerprint(hasher);
+        self.claim_checks.assemblies[node.slot()].fingerprint(hasher);
     }
 
     /// The entry at an index of a node's log in memory, as of the last observation. Entries that a snapshot replaced
-    /// are included. `NotLinearizable` if the log has no such entry or if it was never observed.
+    /// are included. `None` if the log has no such entry or if it was never observed.
     #[must_use]
     pub fn entry_in_memory(&self, node: NodeId, index: Index) -> Option<Entry> {
         self.log_matching.entry(index, self.logs[node.slot()].memory.id(index)?)
@@ -107,6 +109,8 @@ impl Checks {
         let (index, term) = replica.snapshot();
         let memory = &self.logs[at.node.slot()].memory;
         let Some(log) = self.log_with_entry(index, term) else {
+            // No observed log has this entry. That is valid only if the node wrote and compacted it
+            // within one step.
             if !self.is_durable_but_unobserved(at.node, index) {
                 self.report_unknown_snapshot(at, index, term);
                 return None;
@@ -116,9 +120,11 @@ impl Checks {
             self.observe_compacted(at, index, term);
             return Some(LogChange { from: last_before + 1, last_before });
         };
+        // The node compacted its own log, which changes no entry.
         if memory.id(index) == log.id(index) {
             return None;
         }
+        // The snapshot came from another log, and replaces this one from where the two diverge (§7).
         let (from, last_before) = (memory.common_index(log, index), memory.last_index());
         let ids = log.between(from, index).to_vec();
         self.logs[at.node.slot()].replace_memory(from, &ids);
@@ -142,6 +148,7 @@ impl Checks {
     /// A log that has an entry of this term at this index: the committed log or the log of a node.
     fn log_with_entry(&self, index: Index, term: Term) -> Option<&PrefixIds> {
         let id = match index {
+            // Index 0 has no entry, and every log starts with the same empty prefix.
             0 => self.commits.log().id(0),
             _ => self.log_matching.id(index, term),
         }?;

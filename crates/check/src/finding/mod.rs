@@ -157,6 +157,7 @@ impl Findings {
     pub fn report(&mut self, property: Property, at: At, evidence: impl FnOnce() -> Vec<Evidence>) {
         let is_safety = property.class() == Class::Outcome;
         self.observe(property);
+        // The first safety violation ends the run, so a second one is never shown.
         if self.waived & property.bit() != 0 || is_safety && self.safety_violation.is_some() {
             return;
         }
@@ -166,6 +167,7 @@ impl Findings {
         if is_known && !is_safety || !self.count_violation(property) {
             return;
         }
+        // Reports show the older fact first.
         evidence.sort_by_key(|item| item.at.step);
         self.store(Finding { property, at, facts: evidence.iter().copied().map(Fact::from).collect() });
         self.evidence.push((property, evidence));

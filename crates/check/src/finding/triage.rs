@@ -62,6 +62,7 @@ impl Triage {
         if let Some(record) = self.records.iter().find(is_same) {
             return record.is_known;
         }
+        // Sort and deduplicate the names, so that the cause does not depend on the order of the facts.
         let names: BTreeSet<String> = evidence.iter().map(variant_name).collect();
         let mut text = Vec::from_iter(names).join(" + ");
         text.extend(trigger.map(|kind| format!(" on {}", kind.name())));
@@ -94,11 +95,12 @@ impl Triage {
         listed.filter(|_| all_known).unwrap_or_else(|| cause_after(first))
     }
 
-    /// The message whose handler caused the violation. `NotLinearizable` for checks that run between steps.
+    /// The message whose handler caused the violation. `None` for checks that run between steps.
     fn trigger(&self, property: Property, at: At, evidence: &[Evidence]) -> Option<Kind> {
         use Property::{
             AcknowledgedMeansKept, Audit, FreshReads, Linearizability, LogOrder, StepsDownInTime,
         };
+        // These checks can run outside a message handler, where the node's last message is unrelated.
         let is_between_steps = matches!(
             property,
             AcknowledgedMeansKept | Audit | FreshReads | Linearizability | LogOrder | StepsDownInTime

@@ -57,6 +57,7 @@ impl<'a> Chains<'a> {
     fn new(calls: &'a [Call], accesses: &[Access]) -> Self {
         let mut readers: Vec<Access> =
             accesses.iter().filter(|access| access.reads.is_some()).copied().collect();
+        // Readers that leave the value unchanged must come before the one that overwrites it.
         readers.sort_by_key(|access| (access.reads, access.writes.is_some(), calls[access.position].invoked));
         let is_chained = vec![false; readers.len()];
         Self { calls, readers, is_chained, sequence: Vec::with_capacity(accesses.len()), chains: Vec::new() }
@@ -87,6 +88,7 @@ impl<'a> Chains<'a> {
         while let Some(value) = written.take() {
             let start = self.readers.partition_point(|access| access.reads < Some(value));
             for (access, is_chained) in self.readers[start..].iter().zip(&mut self.is_chained[start..]) {
+                // Stop at the readers of the next value, or if another chain has already taken these.
                 if access.reads != Some(value) || std::mem::replace(is_chained, true) {
                     break;
                 }
@@ -113,6 +115,7 @@ impl<'a> Chains<'a> {
     /// response. Then so does the earliest last invocation, and that chain qualifies as well.
     fn candidate_order(&self) -> Vec<usize> {
         let sorted_by = |key: fn(&Chain) -> u64| {
+            // Chain 0 starts with the initial value, so it always goes first and is not sorted.
             let mut rows: Vec<usize> = (1..self.chains.len()).collect();
             rows.sort_by_key(|&row| key(&self.chains[row]));
             rows
@@ -143,6 +146,7 @@ impl<'a> Chains<'a> {
 /// Executes the calls in the given order. Fails at the first call whose result differs from its response,
 /// or that was invoked after a later call in the order had completed.
 fn verify_order(calls: &[Call], order: &[usize]) -> KeyResult {
+    // The earliest response of each suffix makes the real-time check one comparison per call.
     let mut first_responses = vec![u64::MAX; order.len() + 1];
     for i in (0..order.len()).rev() {
         first_responses[i] = first_responses[i + 1].min(response_time(&calls[order[i]]));

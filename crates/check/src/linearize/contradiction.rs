@@ -25,6 +25,7 @@ pub fn contradiction(calls: &[Call], key: u32, budget: u64) -> Vec<usize> {
     if !is_illegal(&key_calls, budget) {
         return Vec::new();
     }
+    // Cut the history at the first illegal response, because later calls are not needed to show it.
     let prefix = history_until(&key_calls, first_illegal_response(&key_calls, budget).0);
     let required =
         minimize((0..prefix.len()).collect(), |kept| Some(is_illegal(&weaken_except(&prefix, kept), budget)));
@@ -55,7 +56,7 @@ pub(super) fn history_until(calls: &[Call], last: u64) -> Vec<Call> {
 }
 
 /// The calls that cannot be weakened. Tries large groups first, because most calls are not needed.
-/// `is_sufficient` returns whether a subset still shows the contradiction, or `NotLinearizable` to stop early.
+/// `is_sufficient` returns whether a subset still shows the contradiction, or `None` to stop early.
 pub(super) fn minimize(
     mut required: Vec<usize>,
     mut is_sufficient: impl FnMut(&[usize]) -> Option<bool>,
@@ -67,6 +68,7 @@ pub(super) fn minimize(
             let end = required.len().min(i + group_size);
             let candidate = [&required[..i], &required[end..]].concat();
             match is_sufficient(&candidate) {
+                // The group is not needed. The next group has moved to position `i`, so do not advance.
                 Some(true) => required = candidate,
                 Some(false) => i = end,
                 None => return required,
@@ -86,7 +88,7 @@ pub(super) fn weaken_except(calls: &[Call], kept: &[usize]) -> Vec<Call> {
     calls.iter().enumerate().filter_map(keep_or_weaken).collect()
 }
 
-/// The same call without a response, invoked at time 0; `NotLinearizable` for a get, which then has no effect.
+/// The same call without a response, invoked at time 0; `None` for a get, which then has no effect.
 fn weaken(call: &Call) -> Option<Call> {
     let operation = match (call.operation, call.answered) {
         (Operation::Get { .. }, _) => return None,

@@ -46,7 +46,7 @@ pub struct Call {
     pub operation: Operation,
     /// The sequence number of the invocation among all invocations and responses.
     pub invoked: u64,
-    /// The sequence number of the response, and its result; `NotLinearizable` if the client got no response.
+    /// The sequence number of the response, and its result; `None` if the client got no response.
     pub answered: Option<(u64, Value)>,
 }
 
@@ -81,6 +81,7 @@ pub enum HistoryVerdict {
 /// If a call completes before it is invoked.
 #[must_use]
 pub fn check_history(calls: &[Call], budget: u64) -> HistoryVerdict {
+    // Linearizability is local (Herlihy and Wing), so each key is checked on its own.
     let mut keys: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
     for (position, call) in calls.iter().enumerate() {
         if let Call { invoked, answered: Some((answered, _)), .. } = *call {
@@ -103,6 +104,7 @@ pub fn check_history(calls: &[Call], budget: u64) -> HistoryVerdict {
 }
 
 fn check_key(calls: &[Call], positions: &[usize], budget: u64) -> KeyResult {
+    // Every call costs at least one step, even without a search.
     let Some(mut steps) = budget.checked_sub(positions.len() as u64) else { return KeyResult::OutOfSteps };
     let Some(inferred) = observed_values::infer_accesses(calls, positions, &mut steps) else {
         return KeyResult::OutOfSteps;

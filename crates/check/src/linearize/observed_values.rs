@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Access {
     pub(super) position: usize,
-    /// The value before the call; `NotLinearizable` for a put, which fits any value.
+    /// The value before the call; `None` for a put, which fits any value.
     pub(super) reads: Option<Value>,
     /// The value after the call, if the call changes it.
     pub(super) writes: Option<Value>,
@@ -38,7 +38,7 @@ pub(super) struct InferredAccesses {
     pub(super) is_certain: bool,
 }
 
-/// Infers the values that a key's calls read and write; `NotLinearizable` if the steps run out.
+/// Infers the values that a key's calls read and write; `None` if the steps run out.
 pub(super) fn infer_accesses(
     calls: &[Call],
     positions: &[usize],
@@ -67,6 +67,7 @@ pub(super) fn infer_accesses(
             }
             let Derivations { writer, is_exhaustive, count } =
                 writers.derivations(value, until, max_len, steps)?;
+            // A longer sequence of appends may still explain this value, so retry it in the next pass.
             if count == 0 && !is_exhaustive {
                 deferred.insert((until, value));
                 is_certain = false;
@@ -95,12 +96,13 @@ fn access_of(position: usize, operation: Operation, result: Value) -> Access {
             (Some(result), (result == expected).then_some(value))
         }
     };
+    // Writing the value that is already stored changes nothing, so it counts as a read.
     Access { position, reads, writes: writes.filter(|_| reads != writes) }
 }
 
 /// The possible derivations of a value: the call sequences that could have written it.
 struct Derivations {
-    /// The last call of one derivation; `NotLinearizable` if there is none, or if the value is the initial one.
+    /// The last call of one derivation; `None` if there is none, or if the value is the initial one.
     writer: Option<Access>,
     /// Whether the search was exhaustive. If so, `count` is the number of derivations.
     is_exhaustive: bool,
@@ -180,18 +182,21 @@ impl Writers {
         self.appends.retain(|append| append.position != writer.position);
     }
 
-    /// Finds the derivations of `value`, which was last observed at time `until`. `NotLinearizable` if the steps run out.
+    /// Finds the derivations of `value`, which was last observed at time `until`. `None` if the steps run out.
     ///
     /// With more than a few pending appends, there are too many sequences to try them all. Then only the
     /// shortest ones are used, of up to `max_len` appends, and none if another call wrote the value.
     fn derivations(&self, value: Value, until: u64, max_len: usize, steps: &mut u64) -> Option<Derivations> {
         let known = self.writers_of(value);
+        // 0 is the initial value, which needs no writer.
         let mut count = known.len() + usize::from(value == 0);
         let mut writer = known.first().map(|&(_, access)| access);
+        // An append that was invoked after the observation cannot have contributed to the value.
         let appends = &self.appends[..self.appends.partition_point(|append| append.invoked <= until)];
         let is_exhaustive = appends.len() <= MAX_EXHAUSTIVE_APPENDS;
         let max_len = if is_exhaustive { appends.len() } else { max_len };
         for len in 0..max_len {
+            // Two derivations already make the writer uncertain, and a guess needs only one.
             if !is_exhaustive && count > 0 || count > 1 {
                 break;
             }

@@ -8,7 +8,7 @@ use super::{Call, HistoryVerdict, check_history, observed_values};
 use crate::operation::{Operation, undo_append};
 use std::collections::BTreeMap;
 
-/// The same history without appends; `NotLinearizable` stands for a call that is left out. The new history is legal exactly if
+/// The same history without appends; `None` stands for a call that is left out. The new history is legal exactly if
 /// the given one is.
 ///
 /// # Errors
@@ -48,7 +48,7 @@ pub(super) fn append_to_cas(call: Call) -> Call {
     }
 }
 
-/// Rewrites the appends without a response on one key. Returns `NotLinearizable` if that may change whether the
+/// Rewrites the appends without a response on one key. Returns `None` if that may change whether the
 /// history is linearizable.
 fn rewrite_pending_appends(
     calls: &[Call],
@@ -71,6 +71,7 @@ fn rewrite_pending_appends(
         HistoryVerdict::Legal => Some(()),
         HistoryVerdict::Undecided => None,
         HistoryVerdict::Illegal { .. } => {
+            // The rewrite may have guessed wrong, so this verdict stands only if the original agrees.
             let old_calls: Vec<Call> = positions.iter().map(|&position| calls[position]).collect();
             matches!(check_history(&old_calls, steps), HistoryVerdict::Illegal { .. }).then_some(())
         }

@@ -157,7 +157,7 @@ impl<'a> Search<'a> {
         KeyResult::NotLinearizable(dead_end)
     }
 
-    /// Returns true if there is an order within the current limit on pending calls; `NotLinearizable` if the steps run out.
+    /// Returns true if there is an order within the current limit on pending calls; `None` if the steps run out.
     fn search_pass(&mut self, steps: &mut u64) -> Option<bool> {
         let mut node = self.nodes[COMPLETED].next;
         while self.linearized_completed < self.total_completed {
@@ -166,6 +166,7 @@ impl<'a> Search<'a> {
                 Event::Call { position, .. } => Some(self.try_call(node, position)),
                 // No later completed call can be next, so try the pending ones.
                 Event::Response { .. } => Some(self.nodes[PENDING].next),
+                // A pending call can be next only if it was invoked before the first remaining response.
                 Event::Pending { position } if self.nodes[node].time < self.first_response() => {
                     Some(self.try_call(node, position))
                 }
@@ -185,20 +186,24 @@ impl<'a> Search<'a> {
         let (applied, before) = (operation.apply(self.stored), self.stored);
         let changes_value = applied.stored != before;
         let run_len = self.linearized.last().map_or(0, |call| call.pending_run);
+        // A pending call may never have happened, so skip orders in which it changes nothing or a put
+        // immediately overwrites it.
         let overwrites_pending = run_len > 0 && matches!(operation, Operation::Put { .. });
-        let fits =
+        let is_allowed =
             answered.map_or(changes_value, |(_, result)| result == applied.result) && !overwrites_pending;
         let is_completed = answered.is_some();
         let pending_run = if is_completed { 0 } else { run_len + 1 };
-        self.hit_limit |= fits && pending_run > self.max_pending_run;
+        // If the limit cut off a valid call, a failed pass is inconclusive and must be repeated.
+        self.hit_limit |= is_allowed && pending_run > self.max_pending_run;
         let set_hash = self.set_hash ^ call_hash(position);
-        if !fits
+        if !is_allowed
             || pending_run > self.max_pending_run
             || !self.visited.insert((set_hash, applied.stored, pending_run))
         {
             return self.nodes[node].next;
         }
         let returns_value = matches!(operation, Operation::Get { .. } | Operation::CompareAndSet { .. });
+        // A matching read changes nothing, so linearizing it now cannot rule out any order.
         let forced = is_completed && returns_value && !changes_value;
         self.linearized.push(LinearizedCall { node, position, before, forced, is_completed, pending_run });
         self.linearized_completed += usize::from(is_completed);
@@ -208,7 +213,7 @@ impl<'a> Search<'a> {
     }
 
     /// Undoes linearized calls up to the last one that has an alternative. Returns the next list node to try;
-    /// `NotLinearizable` if the search is exhausted.
+    /// `None` if the search is exhausted.
     fn backtrack(&mut self) -> Option<usize> {
         self.update_furthest();
         while let Some(call) = self.linearized.pop() {
@@ -233,6 +238,7 @@ impl<'a> Search<'a> {
     }
 
     fn update_furthest(&mut self) {
+        // Keep the deepest dead end, which is the one that is reported.
         if self.furthest.as_ref().is_some_and(|&(count, _)| count >= self.linearized_completed) {
             return;
         }
@@ -257,6 +263,7 @@ impl<'a> Search<'a> {
 
     /// Puts back the call that was removed last.
     fn restore_call(&mut self, node: usize) {
+        // Relink in the reverse order of removal, because each node keeps its old neighbours.
         if let Event::Call { response, .. } = self.nodes[node].event {
             self.link(response);
         }

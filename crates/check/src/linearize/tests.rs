@@ -1,4 +1,4 @@
-//! Compares the chain algorithm, the general search and brute_force force, on random calls on one key.
+//! Compares the chain algorithm, the general search and brute force, on random calls on one key.
 
 use super::contradiction::{contradiction, history_until, weaken_except};
 use super::{Call, KeyResult, chains, imported, observed_values, search, without_appends};

@@ -61,7 +61,7 @@ impl Membership {
         if has_new_majority && self.is_joint() { self.outgoing } else { self.voters }
     }
 
-    /// Encodes this configuration as a log command, which systems append and clients never send. `NotLinearizable` if
+    /// Encodes this configuration as a log command, which systems append and clients never send. `None` if
     /// there are no voters, or if a node is beyond [`Membership::MAX_NODES`].
     #[must_use]
     pub fn to_command(self) -> Option<Command> {
@@ -72,7 +72,7 @@ impl Membership {
         Command::from_word(word).filter(|_| fits)
     }
 
-    /// Decodes the configuration in a command; `NotLinearizable` for a client command.
+    /// Decodes the configuration in a command; `None` for a client command.
     #[must_use]
     #[inline]
     pub fn from_command(command: Command) -> Option<Self> {

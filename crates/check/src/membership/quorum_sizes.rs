@@ -101,6 +101,7 @@ impl QuorumSizes {
     #[must_use]
     pub fn blocks_elections(&self, members: Membership, nodes: u64) -> bool {
         let blocks = |voters: u64| (voters & !nodes).count_ones() < self.election(voters.count_ones());
+        // Without a joint configuration `outgoing` is empty, which always counts as blocked.
         blocks(members.voters) && blocks(members.outgoing)
     }
 

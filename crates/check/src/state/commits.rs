@@ -49,7 +49,7 @@ impl Commits {
         &self.0
     }
 
-    /// The id of the committed log up to `index`; `NotLinearizable` after its end.
+    /// The id of the committed log up to `index`; `None` after its end.
     pub(crate) fn id(&self, index: Index) -> Option<PrefixId> {
         self.0.id(index)
     }
@@ -57,6 +57,7 @@ impl Commits {
     /// Records that a node has committed its log up to `index`, which must not be past the end of the log.
     pub(crate) fn record(&mut self, log: &PrefixIds, index: Index) -> CommitStatus {
         let last = self.last_index();
+        // A prefix id covers all earlier entries, so one comparison checks the whole overlap.
         let common = index.min(last);
         if log.id(common) != self.id(common) {
             return CommitStatus::Conflicting;

@@ -36,7 +36,7 @@ pub(crate) struct Log {
     pub(crate) memory: PrefixIds,
     /// Memory and disk hold the same entries up to this index, and each of them was observed in memory.
     common_index: Index,
-    /// The ids of the entries that the disk holds after `agreed`.
+    /// The ids of the durable entries after `common_index`.
     disk_only: VecDeque<PrefixId>,
     /// The snapshot in memory at the last observation: the last index that it covers, and the term of that entry.
     snapshot: (Index, Term),
@@ -56,7 +56,7 @@ impl Log {
         self.common_index + self.disk_only.len() as Index
     }
 
-    /// The id of the durable log up to `index`; `NotLinearizable` after its end.
+    /// The id of the durable log up to `index`; `None` after its end.
     #[inline]
     pub(crate) fn durable(&self, index: Index) -> Option<PrefixId> {
         match index.checked_sub(self.common_index + 1) {
@@ -79,6 +79,7 @@ impl Log {
         let mut id = self.durable(from - 1).expect("the disk reaches up to there");
         for &entry in entries {
             id = extend_id(id, entry);
+            // While the disk agrees with memory, extend the shared prefix instead of storing the id twice.
             if self.disk_only.is_empty() && self.memory.id(self.common_index + 1) == Some(id) {
                 self.common_index += 1;
             } else {
@@ -98,10 +99,11 @@ impl Log {
         }
     }
 
-    /// Resets the in-memory log to the durable log after a restart. The ids up to `agreed` and up to the snapshot
-    /// come from the disk; later entries are read from the replica again.
+    /// Resets the in-memory log to the durable log after a restart. The ids up to `common_index` and up
+    /// to the snapshot come from the disk; later entries are read from the replica again.
     pub(crate) fn recover(&mut self, snapshot: (Index, Term)) {
         self.memory.truncate(self.common_index);
+        // Compacted entries cannot be read from the replica, so take their ids from the disk.
         while self.common_index < snapshot.0
             && let Some(id) = self.disk_only.pop_front()
         {
@@ -158,6 +160,7 @@ impl Log {
             return None;
         }
         let change = LogChange { from: index, last_before };
+        // The disk keeps the old entries until it is written too, so save their ids first.
         self.split_after(index - 1);
         self.memory.truncate(index - 1);
         while index <= last {
@@ -172,6 +175,7 @@ impl Log {
     /// Validates the change that an observation reports, and returns the index from which to read the log.
     pub(crate) fn reported_change(&self, state: &Observation) -> ReportedChange {
         let last = self.memory.last_index();
+        // A change of length implies a change just after the shorter log, whatever was reported.
         let implied_from = last.min(state.last_index) + 1;
         let reported_from = state.changed_from.unwrap_or(Index::MAX).max(1);
         ReportedChange {

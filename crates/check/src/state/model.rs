@@ -32,6 +32,7 @@ impl Model {
         let versions = self.keys.entry(operation.key()).or_default();
         let before = versions.last().map_or(0, |version| version.value);
         let applied = operation.apply(before);
+        // Reads and failed compare-and-sets need no new version.
         if applied.stored != before {
             versions.push(Version { index, value: applied.stored });
         }
@@ -43,6 +44,7 @@ impl Model {
     pub(crate) fn as_of(&self, key: u32, index: Index) -> Version {
         let versions = self.keys.get(&key).map_or(&[][..], Vec::as_slice);
         let count = match versions.last() {
+            // Most reads are of the latest version, and need no binary search.
             Some(last) if last.index <= index => versions.len(),
             Some(_) | None => versions.partition_point(|version| version.index <= index),
         };

@@ -21,14 +21,14 @@ const FINAL_FACTOR: u64 = 0x8ebc_6af0_9c88_c6e3;
 #[inline]
 pub(crate) fn extend_id(before: PrefixId, entry: Entry) -> PrefixId {
     let command = entry.command.map_or(0, Command::word);
-    let with_term = fold(before ^ PREFIX_SALT, entry.term ^ TERM_SALT);
-    fold(with_term ^ command, FINAL_FACTOR)
+    let with_term = fold_multiply(before ^ PREFIX_SALT, entry.term ^ TERM_SALT);
+    fold_multiply(with_term ^ command, FINAL_FACTOR)
 }
 
 /// Multiplies to 128 bits and folds the product to 64 bits: every bit of the result depends on all bits of both
 /// factors.
 #[inline]
-fn fold(a: u64, b: u64) -> u64 {
+fn fold_multiply(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
     (product as u64) ^ ((product >> 64) as u64)
 }
@@ -50,7 +50,7 @@ impl PrefixIds {
         self.0.len() as Index - 1
     }
 
-    /// The id of the prefix that ends at `index`; `NotLinearizable` after the end of the log.
+    /// The id of the prefix that ends at `index`; `None` after the end of the log.
     #[inline]
     pub(crate) fn id(&self, index: Index) -> Option<PrefixId> {
         self.0.get(usize::try_from(index).ok()?).copied()
@@ -78,7 +78,8 @@ impl PrefixIds {
     /// The highest index, at most `last`, up to which both logs are equal. `other` must reach `last`.
     pub(crate) fn common_index(&self, other: &Self, last: Index) -> Index {
         let pairs = self.0.iter().zip(&other.0[..=last as usize]);
-        let mismatches = pairs.rev().position(|(ours, other)| ours == other).unwrap_or(0);
+        // Equal ids imply equal prefixes, so the first match from the end is the common index.
+        let mismatches = pairs.rev().position(|(own_id, other_id)| own_id == other_id).unwrap_or(0);
         last.min(self.last_index()) - mismatches as Index
     }
 
@@ -168,15 +169,15 @@ mod tests {
         /// Compares two logs with a common start by ids and entry by entry, then copies the rest of one log by its ids.
         #[test]
         fn common_prefix_by_ids_matches_entrywise_comparison(
-            (ours, other, shared) in (log(), log(), 0..8_usize),
+            (entries, other, shared) in (log(), log(), 0..8_usize),
             last in 0..9_usize,
         ) {
             let mut other = other;
-            let shared = shared.min(ours.len());
-            other.splice(..shared.min(other.len()), ours[..shared].iter().copied());
+            let shared = shared.min(entries.len());
+            other.splice(..shared.min(other.len()), entries[..shared].iter().copied());
             let last = last.min(other.len());
-            let common = ours.iter().zip(&other[..last]).take_while(|(a, b)| a == b).count() as Index;
-            let (mut prefixes, full) = (prefixes(&ours), prefixes(&other));
+            let common = entries.iter().zip(&other[..last]).take_while(|(a, b)| a == b).count() as Index;
+            let (mut prefixes, full) = (prefixes(&entries), prefixes(&other));
             prop_assert_eq!(prefixes.common_index(&full, last as Index), common);
             let between: Vec<_> = (common + 1..=last as Index).map(|index| full.id(index).unwrap()).collect();
             prop_assert_eq!(full.between(common, last as Index), &between[..]);

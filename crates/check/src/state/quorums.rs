@@ -16,7 +16,7 @@ pub(crate) struct Quorums {
     last_counted: Membership,
     /// The last configuration in the committed log. It becomes active again if later ones are lost.
     committed: Membership,
-    /// The committed configuration before `settled`.
+    /// The committed configuration before `committed`.
     previous: Membership,
     /// For each node, the configuration at the last observation, and the one before the step.
     active: Vec<[Membership; 2]>,
@@ -54,6 +54,7 @@ impl Quorums {
 
     /// Records a configuration entry, which nodes may use for counting quorums from then on.
     pub(crate) fn record(&mut self, index: Index, members: Membership) {
+        // Lagging nodes report old entries again, which must not revive a dropped configuration.
         if index >= self.committed_indexes[1] && !self.known.contains(&(index, members)) {
             self.known.push((index, members));
         }
@@ -70,6 +71,7 @@ impl Quorums {
     pub(crate) fn record_committed(&mut self, index: Index, members: Membership) {
         (self.previous, self.committed) = (self.committed, members);
         self.committed_indexes = [index, self.committed_indexes[0]];
+        // Keep the previous configuration too: a node may still use it until it learns of this commit.
         let from = self.committed_indexes[1];
         self.known.retain(|known| known.0 >= from);
     }
@@ -150,6 +152,7 @@ impl Quorums {
     pub(crate) fn is_still_durable(&self, holders: u64) -> bool {
         self.sizes.commits(self.last_counted, holders)
             || self.is_dynamic
+                // After a change, the entry may be held by a quorum of the new configuration instead.
                 && (self.sizes.commits(self.committed, holders)
                     // Nodes that have been removed need not keep their entries.
                     || self.sizes.commits(self.last_counted, holders | !self.committed.all_nodes()))

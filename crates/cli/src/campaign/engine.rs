@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Instant;
 use whitewater_campaign::capsule::fact_texts;
-use whitewater_campaign::fuzz::{Fuzz as Hunt, FuzzOptions, Job, Results, WorkerStatus};
+use whitewater_campaign::fuzz::{Fuzz as Fuzzer, FuzzOptions, Job, Results, WorkerStatus};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::pluralize;
@@ -87,7 +87,7 @@ impl Campaign<'_> {
         }
         let stream = LiveOutput::begin(rows.iter().map(|row| &row.subject).collect(), format, &mut output);
         let (records, failures) = files.records(rows);
-        let start = if args.fail_fast { Hunt::fail_fast } else { Hunt::resume };
+        let start = if args.fail_fast { Fuzzer::fail_fast } else { Fuzzer::resume };
         let pending = if skips_runs { Vec::new() } else { jobs.clone() };
         let campaign = start(pending, options, records, resume_state.unwrap_or_default());
         state.causes = campaign.causes();

@@ -12,7 +12,7 @@ use std::time::Duration;
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
 use whitewater_campaign::capsule::{shrunk_capsule_with, small_capsule_with};
 use whitewater_campaign::group::FailureGroup;
-use whitewater_campaign::replay::replay as run_again;
+use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::shrink::{
     FailingCase, RunSize, ShrinkOptions, ShrinkResult, needed_faults_with, shrink_with,
 };
@@ -118,7 +118,7 @@ impl<'a> Capsule<'a> {
         let capsule = into_capsule(loaded, true, program)?;
         let overrides = Overrides::default();
         let batch = capsule.batch(&overrides, program, systems)?;
-        let replayed = run_again(&batch, &capsule.failure, capsule.ladder.as_ref());
+        let replayed = replay_plan(&batch, &capsule.failure, capsule.ladder.as_ref());
         let (runner, reproduces) = (batch.runner, replayed.is_ok_and(|replayed| replayed.is_identical()));
         let plan = capsule.loaded.scenario.plan(capsule.seed);
         let schema = capsule.loaded.scenario.schema().map(str::to_owned);

@@ -13,9 +13,9 @@ use crate::replay::selection::{Selection, exemption_notes, verdict_exit};
 use std::slice;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::internal::explain_single_run;
-use whitewater_campaign::replay::replay as run_again;
+use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::why::Explanation;
-use whitewater_report::explanation::ExplainedRun as Report;
+use whitewater_report::explanation::ExplainedRun as WhyReport;
 use whitewater_report::replay::ReplayReport;
 use whitewater_report::styled::StyledText;
 use whitewater_report::subject::Subject;
@@ -49,7 +49,7 @@ pub(crate) fn why(
         false => explain_scenario_run(why, &selection, program, systems)?,
     };
     let mut output = Output::open(file, common.color)?;
-    let report = Report { subject: &run.subject, verdict: &run.verdict, story: &run.explanation };
+    let report = WhyReport { subject: &run.subject, verdict: &run.verdict, story: &run.explanation };
     match why.results.format {
         Format::Human => {
             output.write_styled(&notes);
@@ -72,7 +72,7 @@ fn explain_capsule_run(
     let capsule = into_capsule(loaded, true, program)?;
     let overrides = Overrides::default();
     let batch = capsule.batch(&overrides, program, systems)?;
-    let replayed = run_again(&batch, &capsule.failure, capsule.ladder.as_ref());
+    let replayed = replay_plan(&batch, &capsule.failure, capsule.ladder.as_ref());
     let mut replayed = replayed.map_err(|refusal| {
         single_run::usage_error(&capsule.loaded, &unsupported_message(refusal, &batch, program))
     })?;

@@ -6,7 +6,7 @@ use crate::input::single_run;
 use crate::output::{eprint, print_error};
 use std::path::Path;
 use whitewater_campaign::batch::{Batch, Overrides};
-use whitewater_campaign::replay::replay as run_again;
+use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::shrink::needed_faults_of_capsule;
 use whitewater_campaign::why::Explanation;
 use whitewater_report::shrunk::describe_faults;
@@ -83,6 +83,6 @@ pub(crate) fn explain_capsule(
         .ok()?;
     let overrides = Overrides::default();
     let batch = capsule.batch(&overrides, program, systems).map_err(print_error).ok()?;
-    let replayed = run_again(&batch, &capsule.failure, capsule.ladder.as_ref()).ok()?;
+    let replayed = replay_plan(&batch, &capsule.failure, capsule.ladder.as_ref()).ok()?;
     replayed.is_identical().then_some((replayed.verdict, replayed.story))
 }

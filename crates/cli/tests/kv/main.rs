@@ -140,17 +140,17 @@ fn kill_under_load(storage: &'static str, kills: u32) -> (usize, Option<i32>) {
     (lost, verdict.status.code())
 }
 
-fn kills_lose_nothing() {
+fn killed_nodes_lose_no_acknowledged_write() {
     let kills = std::env::var("KV_KILLS").map_or(4, |kills| kills.parse().expect("KV_KILLS is a number"));
     assert_eq!(kill_under_load("disk", kills), (0, Some(0)));
 }
 
-fn a_log_that_is_not_persisted_is_detected() {
+fn storage_that_drops_the_log_is_detected() {
     let (lost, verdict) = kill_under_load("without-log", 0);
     assert!(lost > 0 && verdict == Some(1), "{lost} writes lost; judge exited with {verdict:?}");
 }
 
-fn a_new_node_replaces_the_old_ones() {
+fn new_nodes_can_replace_all_founding_nodes() {
     let (mut cluster, history) = (Cluster::start("disk"), History::default());
     let mut client = cluster.client();
     let run_until_ok = |cluster: &Cluster, arguments: &[&str]| {
@@ -185,9 +185,9 @@ fn main() -> ExitCode {
         Err(_) => {}
     }
     let tests: [(&str, fn()); 3] = [
-        ("kills_lose_nothing", kills_lose_nothing),
-        ("a_log_that_is_not_persisted_is_detected", a_log_that_is_not_persisted_is_detected),
-        ("a_new_node_replaces_the_old_ones", a_new_node_replaces_the_old_ones),
+        ("killed_nodes_lose_no_acknowledged_write", killed_nodes_lose_no_acknowledged_write),
+        ("storage_that_drops_the_log_is_detected", storage_that_drops_the_log_is_detected),
+        ("new_nodes_can_replace_all_founding_nodes", new_nodes_can_replace_all_founding_nodes),
     ];
     // The arguments of Rust's test harness that Cargo and nextest rely on.
     let (flags, filters): (Vec<_>, Vec<_>) =

@@ -27,6 +27,7 @@ impl Client {
                     Ok(Response::Retry { leader: hint, reason }) => {
                         (leader, last_refusal) = (hint, Some(format!("{address}: {reason}")))
                     }
+                    // A read changes nothing, so it is safe to retry. A write may already have been applied.
                     Err(_) if is_read => {}
                     Err(error) => {
                         return Err(format!("{address}: {error}; the request may or may not take effect"));

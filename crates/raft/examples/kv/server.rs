@@ -84,6 +84,7 @@ fn submit(
         }
         Request::Put(ref put) => raft.propose(now, put.clone()),
         Request::Get(_) | Request::Status => raft.read(now),
+        // Adding an existing voter must not demote it, so request the unchanged configuration.
         Request::AddLearner(node) if raft.members().voters.contains(node) => {
             raft.change_members(now, voters, learners)
         }
@@ -124,6 +125,7 @@ fn error_response(error: &Error, leader: Option<NodeId>) -> Response {
 fn accept(listener: &TcpListener, inbox: SyncSender<Input>) {
     let inbox = Arc::new(inbox);
     for stream in listener.incoming().flatten() {
+        // Each connection thread holds a clone of the `Arc`, so its count limits the connections.
         if Arc::strong_count(&inbox) <= MAX_CONNECTIONS {
             let inbox = Arc::clone(&inbox);
             thread::spawn(move || serve_connection(&stream, &inbox));
@@ -150,6 +152,7 @@ fn spawn_sender(address: SocketAddr) -> SyncSender<Envelope<Put>> {
     thread::spawn(move || {
         while let Ok(first) = envelopes.recv() {
             let Ok(stream) = wire::connect(address) else {
+                // The peer is unreachable. Drop the backlog: Raft resends whatever is still needed.
                 envelopes.try_iter().for_each(drop);
                 continue;
             };

@@ -1,4 +1,4 @@
-//! Additional rules. Adding a field to [`Rules`](super::Rules) would break its API, so new rules go here.
+//! Rules that are not in [`Rules`](super::Rules), because adding a field there would break its API.
 
 use core::fmt;
 

@@ -11,6 +11,7 @@ use crate::types::Index;
 /// with disjoint majorities. The second condition is not in the thesis; its author added it in 2015.
 #[must_use]
 pub fn may_change<C>(state: &State<C>) -> bool {
+    // `may_read` is true once the leader has committed an entry of its own term.
     !state.members.is_joint() && state.members_since <= state.commit_index && may_read(state)
 }
 

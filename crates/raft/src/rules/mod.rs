@@ -63,8 +63,8 @@ pub struct BackUp {
     pub cut_log_to: Option<Index>,
 }
 
-/// The table of decisions. The functions of the same names in this module are the paper's decisions; their comments
-/// explain more.
+/// The table of decisions. Each field has a function of the same name in this module, which
+/// implements and documents the paper's rule.
 pub struct Rules<C> {
     /// Returns true if the receiver enters the term of this message. Called first for every message.
     pub adopt_term: fn(&View<'_, C>) -> bool,
@@ -107,9 +107,9 @@ pub struct Rules<C> {
     pub own_match_index: fn(&State<C>, Index) -> Index,
     /// Returns true if a leader handles this reply to an AppendEntries or an InstallSnapshot.
     pub heeds_answer: fn(&View<'_, C>) -> bool,
-    /// Returns the index up to which the logs agree, according to this acceptance.
+    /// Returns the follower's matchIndex according to this successful reply.
     pub acknowledged: fn(&View<'_, C>) -> Index,
-    /// Returns where the leader continues after this rejection.
+    /// Returns the follower's new nextIndex after this rejection.
     pub back_up: fn(&View<'_, C>) -> BackUp,
     /// Returns true if this request restarts the receiver's election timer. The second argument says whether the
     /// receiver has just granted its vote.
@@ -261,10 +261,11 @@ pub fn remembered_vote<C>(state: &State<C>, term: Term) -> Option<NodeId> {
     if term > state.current_term { None } else { state.voted_for }
 }
 
-/// Figure 2, RequestVote: a node refuses its vote to a candidate of an old term, or if it has voted for another one in
-/// this term. It has already entered a newer term, so the terms are equal unless the request is out of date.
+/// Figure 2, RequestVote: a node denies its vote if the candidate's term is stale, or if it has voted
+/// for another candidate in this term. A newer term has already been adopted at this point.
 #[must_use]
 pub fn grant_vote<C>(view: &View<'_, C>) -> bool {
+    // Granting the same candidate again is safe, and covers a duplicated request or a lost reply.
     let can_vote = view.state.voted_for.is_none_or(|vote| vote == view.from);
     view.message.term == view.state.current_term && can_vote
 }
@@ -274,6 +275,7 @@ pub fn grant_vote<C>(view: &View<'_, C>) -> bool {
 #[must_use]
 pub fn log_up_to_date<C>(view: &View<'_, C>) -> bool {
     let log = &view.state.log;
+    // Tuples compare lexicographically: by last term first, then by length.
     let own_log = (log.last_term(), log.last_index());
     view.message.body.candidate_log().is_some_and(|candidate| candidate >= own_log)
 }
@@ -288,7 +290,7 @@ pub fn admit_vote<C>(view: &View<'_, C>) -> bool {
         && !state.votes.contains(&view.from)
 }
 
-/// §5.1: a request with an old term is refused.
+/// §5.1: a request with a stale term is rejected.
 #[must_use]
 pub fn heed_leader<C>(view: &View<'_, C>) -> bool {
     view.message.term >= view.state.current_term
@@ -317,8 +319,8 @@ pub fn splice<C>(view: &View<'_, C>) -> Option<Splice> {
     Some(Splice { from: prev_log_index + 1 + skip as Index, skip, keep_tail: false })
 }
 
-/// Figure 2, AppendEntries: a follower uses the leader's commit index only up to the last entry that this request has
-/// checked, because later entries may be from another leader. The commit index never falls.
+/// Figure 2, AppendEntries: a follower adopts the leader's commit index only up to the last entry that
+/// this request has verified, because later entries may be from another leader. It never decreases.
 #[must_use]
 pub fn follower_commit<C>(view: &View<'_, C>) -> Index {
     let commit_index = view.state.commit_index;
@@ -328,8 +330,8 @@ pub fn follower_commit<C>(view: &View<'_, C>) -> Index {
     commit_index.max(leader_commit.min(prev_log_index + entries.len() as Index))
 }
 
-/// §5.4.2: a leader commits by counting copies only for entries of its own term. Earlier entries are committed together
-/// with them. Figure 8 shows why.
+/// §5.4.2: a leader commits only entries of its own term by counting replicas. Earlier entries are
+/// committed indirectly with them. Figure 8 shows why.
 #[must_use]
 pub fn commits_by_counting<C>(state: &State<C>, index: Index) -> bool {
     state.log.term_at(index) == Some(state.current_term)
@@ -381,13 +383,15 @@ pub fn back_up<C>(view: &View<'_, C>) -> BackUp {
     let hint = match last_common {
         // The leader also has entries of the conflicting term, so the logs may match up to its last one.
         Some(index) if index < prev_log_index => index + 1,
+        // Otherwise skip the whole conflicting term, or go to the end of the follower's log.
         Some(_) | None => conflict_index,
     };
+    // Clamp the hint: the retry must start before the rejected request, but after matchIndex.
     BackUp { next_index: hint.min(prev_log_index).max(match_index + 1), cut_log_to: None }
 }
 
-/// §5.2: a node restarts its election timer if it hears from the current leader or gives its vote to a candidate. Other
-/// messages, such as requests of an old term, must not delay its election.
+/// §5.2: a node resets its election timer when it hears from the current leader or grants a vote.
+/// Other messages, such as requests with a stale term, must not delay its election.
 #[must_use]
 pub fn resets_timer<C>(view: &View<'_, C>, granted: bool) -> bool {
     let is_from_leader = matches!(

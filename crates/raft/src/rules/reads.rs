@@ -35,6 +35,7 @@ pub fn confirms<C>(view: &View<'_, C>, latest_round: u64) -> bool {
 /// immediately. After a transfer attempt there is no lease, because the target's requests are exempt.
 #[must_use]
 pub fn lease_until(lease: &Lease) -> Time {
+    // Shorten the lease by the max drift, so that it expires before the fastest follower's timeout.
     let duration = lease.election_timeout_min.saturating_mul(PERCENT) / (PERCENT + u64::from(lease.drift));
     if lease.transferred { 0 } else { lease.asked_at.saturating_add(duration) }
 }

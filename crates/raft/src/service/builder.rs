@@ -163,11 +163,13 @@ impl Builder {
                 "{id}, which is {id:?}, is not among the voters; add it, or use `Builder::joining`"
             ));
         }
+        // Without a range to randomize over, split votes could repeat indefinitely (§5.2).
         if min >= max || max > MAX_TIMEOUT {
             return Err(format!(
                 "election_timeout is {min:?} to {max:?}; the max must be above the min, and at most a day"
             ));
         }
+        // Followers must receive heartbeats well within their election timeout (§5.6).
         if heartbeat.is_zero() || heartbeat > min / 2 {
             let limit = "above 0, and at most half the min election timeout";
             return Err(format!("heartbeat is {heartbeat:?}; it must be {limit}, which is {min:?}"));
@@ -193,6 +195,7 @@ impl Builder {
         let is_new = snapshot.is_none();
         let members = Members::of(self.voters.as_deref().unwrap_or_default());
         let snapshot = snapshot.unwrap_or_else(|| SavedSnapshot::new(self.id, (0, 0), members, Vec::new()));
+        // Persist the initial voters as a snapshot at index 0, so that later starts ignore the builder's.
         if is_new {
             storage
                 .write(Update { hard_state: None, snapshot: Some(&snapshot), suffix: None })
@@ -201,6 +204,7 @@ impl Builder {
         // A killed process's writes may be readable from the page cache without being durable.
         storage.sync().map_err(Error::Storage)?;
         let SavedSnapshot { last_index, last_term, .. } = snapshot;
+        // A storage need not delete the entries that its snapshot covers.
         let entries =
             entries.into_iter().filter(|(index, _)| *index > last_index).map(|(_, entry)| entry).collect();
         let metadata = Snapshot { last_index, last_term, state: checksum(&snapshot.data) };

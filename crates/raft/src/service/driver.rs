@@ -137,12 +137,14 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn sync(&mut self) {
+        // Skip the fsync if an earlier one has already covered all writes.
         if self.fatal_error.is_none() && core::mem::take(&mut self.is_dirty) {
             self.fatal_error = self.storage.sync().err().map(Error::Storage);
         }
     }
 
     fn sync_async(&mut self, up_to: Index) {
+        // Defer the fsync to `Raft::poll`, so that a batch of proposals shares it.
         self.unsynced.push_back(up_to);
     }
 
@@ -163,7 +165,9 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     fn cancel_timer(&mut self, _: Timer) {}
 
     fn apply(&mut self, first: Index, entries: &[LogEntry<M::Command>]) {
+        // After a fatal error, memory and storage may differ, so the state machine must not advance.
         for (index, entry) in (first..).zip(entries).filter(|_| self.fatal_error.is_none()) {
+            // No-ops and configurations are internal to Raft, and never reach the state machine.
             if let Some(Payload::Command(command)) = &entry.command {
                 self.last_result = Some(self.state_machine.apply(index, command));
             }
@@ -171,6 +175,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn reply(&mut self, index: Index, _: &Payload<M::Command>) {
+        // Proposals are applied in log order, so only the oldest can match. A configuration entry
+        // matches none.
         if let Some(&(_, request)) =
             self.proposals.front().filter(|(proposed_index, _)| *proposed_index == index)
             && let Some(result) = self.last_result.take()

@@ -154,6 +154,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
             )));
         }
         self.step(now, |node, driver| {
+            // The node sees only snapshot metadata, so hand the data to the driver for this step.
             if let Some(chunk) = envelope.chunk.take() {
                 driver.snapshots.current = Some(*chunk);
             }
@@ -210,6 +211,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         let (voters, learners) = (NodeSet::from_iter(voters), NodeSet::from_iter(learners));
         self.request(now, |node, driver, request| {
             let members = node.state().members.all_nodes();
+            // Only the leader checks this. Other nodes may have a stale configuration, and return
+            // `NotLeader` below.
             if let Some(non_member) =
                 voters.iter().find(|voter| node.role() == Role::Leader && !members.contains(*voter))
             {

@@ -65,6 +65,7 @@ impl Snapshots {
 
     pub(super) fn end_step(&mut self, is_needed: impl Fn(&Snapshot) -> bool) {
         self.current = None;
+        // The latest snapshot is always needed, so a single one is never dropped.
         if self.retained.len() > 1 {
             self.retained.retain(|(metadata, _)| is_needed(metadata));
         }
@@ -79,6 +80,7 @@ impl Snapshots {
     pub(super) fn chunk_for<C>(&self, body: &Body<'_, C>) -> Option<Box<Chunk>> {
         let (metadata, chunk_index, _) = chunk_info(body)?;
         let saved = self.get(&metadata)?;
+        // An empty snapshot has no chunks, but is still sent as one message.
         let data = saved.data.chunks(self.chunk_bytes).nth(chunk_index as usize).unwrap_or_default();
         Some(Box::new(Chunk { members: saved.members, data: data.to_vec() }))
     }
@@ -92,12 +94,14 @@ impl Snapshots {
         let is_next =
             chunk_index == 0 || incoming == Some(PartialSnapshot { snapshot, arrived: chunk_index });
         let is_last = is_next && chunk_index.saturating_add(1) >= chunk_count;
+        // The checksum covers the whole snapshot, so it can only be verified with the last chunk.
         !is_last || checksum(prefix.iter().chain(&chunk.data)) == snapshot.state
     }
 
     /// Appends the chunk of this step. After the last one, `current` is the whole snapshot.
     pub(super) fn assemble(&mut self, chunk_index: u32, chunk_count: u32) {
         let Some(chunk) = &mut self.current else { return };
+        // The first chunk starts a new snapshot, which replaces any partial one (figure 13).
         if chunk_index == 0 {
             self.assembled.clear();
         }

@@ -170,6 +170,7 @@ impl<C> Saved<C> {
         }
         let (mut last_index, mut last_term) = (snapshot.last_index, snapshot.last_term);
         for (index, entry) in self.entries.iter().skip_while(|(index, _)| *index <= snapshot.last_index) {
+            // A Raft log has no gaps, and its terms never decrease.
             if Some(*index) != last_index.checked_add(1) || entry.term < last_term {
                 let term = entry.term;
                 return corrupt(format!(
@@ -179,6 +180,7 @@ impl<C> Saved<C> {
             (last_index, last_term) = (*index, entry.term);
         }
         let term = self.hard_state.current_term;
+        // A term is persisted no later than its entries, so a lower one means that a write was lost.
         if term < last_term {
             return corrupt(format!("the current term is {term}, but the log ends in term {last_term}"));
         }

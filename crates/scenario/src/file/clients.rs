@@ -25,29 +25,29 @@ pub(crate) struct Clients {
     /// Closed loop: the delay between a response and the client's next request.
     pub(crate) think: Option<DistributionSpec>,
     /// The number of keys. Default: 4.
-    #[serde(default = "keys")]
+    #[serde(default = "default_keys")]
     #[schemars(schema_with = "crate::file::schema::keys")]
     pub(crate) keys: MaybeRandom<u64>,
     /// The probability that a request is a read. Default: 0.25.
-    #[serde(default = "reads")]
+    #[serde(default = "default_reads")]
     pub(crate) reads: MaybeRandom<Probability>,
     /// The probability that a request goes to the first (hot) key. Other requests choose uniformly among all
     /// keys. Default: 0.
     pub(crate) skew: Option<MaybeRandom<Probability>>,
     /// How long a client waits for a response before it retries on another node. Default: 500ms.
-    #[serde(default = "timeout")]
+    #[serde(default = "default_timeout")]
     pub(crate) timeout: MaybeRandom<Time>,
 }
 
-fn keys() -> MaybeRandom<u64> {
+fn default_keys() -> MaybeRandom<u64> {
     MaybeRandom::Plain(4)
 }
 
-fn reads() -> MaybeRandom<Probability> {
+fn default_reads() -> MaybeRandom<Probability> {
     MaybeRandom::Plain(Probability::per_billion(250_000_000))
 }
 
-fn timeout() -> MaybeRandom<Time> {
+fn default_timeout() -> MaybeRandom<Time> {
     MaybeRandom::Plain(Time(500_000_000))
 }
 

@@ -75,7 +75,7 @@ pub(crate) struct ScenarioFile {
     /// clear the backlog.
     pub(crate) settle_within: Option<MaybeRandom<Time>>,
     /// Whether to check that the cluster recovers. If false, the run ends at `run_for`.
-    #[serde(default = "settle")]
+    #[serde(default = "default_settle")]
     pub(crate) settle: bool,
     /// The Raft implementation under test. Default: `whitewater`, the built-in Raft.
     #[serde(default)]
@@ -286,7 +286,7 @@ pub(crate) struct Entry {
     pub(crate) when: Option<Condition>,
     /// Whether `when` waits for the previous entry. If false, it is evaluated from the start of the run, so
     /// several triggers can be pending at once.
-    #[serde(default = "waits")]
+    #[serde(default = "default_waits")]
     pub(crate) waits: bool,
     /// The delay between `when` becoming true and the action.
     pub(crate) after: Option<MaybeRandom<Time>>,
@@ -327,7 +327,7 @@ pub(crate) struct Chaos {
 #[schemars(rename = "Pick")]
 pub(crate) struct FaultChoice {
     /// The relative frequency of this choice; 0 disables it.
-    #[serde(default = "weight")]
+    #[serde(default = "default_weight")]
     pub(crate) weight: u64,
     /// The action.
     #[serde(rename = "do")]
@@ -346,15 +346,15 @@ pub(crate) fn heartbeat() -> MaybeRandom<Time> {
     MaybeRandom::Plain(Time(50_000_000))
 }
 
-fn settle() -> bool {
+fn default_settle() -> bool {
     true
 }
 
-fn waits() -> bool {
+fn default_waits() -> bool {
     true
 }
 
-fn weight() -> u64 {
+fn default_weight() -> u64 {
     1
 }
 

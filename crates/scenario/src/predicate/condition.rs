@@ -6,7 +6,7 @@ use whitewater_check::types::{Nanos, NodeId};
 
 /// Any predicate that a scenario can state. Unlike [`Predicate`] it is opaque, so the language can grow.
 ///
-/// [`Condition::parse`] parses it, and `ProgressDisplay` prints it with normalized spacing.
+/// [`Condition::parse`] parses it, and `Display` prints it with normalized spacing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition(pub(super) Expression);
 

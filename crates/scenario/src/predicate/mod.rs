@@ -143,7 +143,7 @@ pub enum CompareOp {
 
 /// A condition on the current state of the cluster.
 ///
-/// [`Predicate::parse`] parses it, and `ProgressDisplay` prints it with normalized spacing.
+/// [`Predicate::parse`] parses it, and `Display` prints it with normalized spacing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Predicate {
     /// A live node is the leader.

@@ -184,6 +184,7 @@ impl Clients {
     pub(crate) fn first_tick(&self, client: u32) -> Nanos {
         let ClientKind::Worker(plan) = self.clients[client as usize].kind else { return 0 };
         let (Pace::Every(time) | Pace::Think(time)) = &self.plans[plan as usize].pace;
+        // `1 << 31` is the middle of the draw's range, so the upper limit is the median pause.
         between(self.clients[client as usize].key.draw_pair(0, FIRST_TICK_DRAW), 0, time.sample(1 << 31))
     }
 
@@ -191,6 +192,7 @@ impl Clients {
     pub(crate) fn tick(&mut self, client_id: u32, now: Nanos) -> Option<NewOperation> {
         let client = &mut self.clients[client_id as usize];
         let ClientKind::Worker(plan) = client.kind else { return None };
+        // A closed client may still have a tick in the event queue.
         if client_id < self.first_open {
             return None;
         }
@@ -201,6 +203,7 @@ impl Clients {
         let plan = &self.plans[plan as usize];
         let operation = workload::choose_operation(plan, key, op_number, command, last_seen);
         let next_delay = match &plan.pace {
+            // At least 1 ns, or the client would send requests forever without time advancing.
             Pace::Every(interval) => Some(interval.sample(draw_pause(key, op_number)).max(1)),
             Pace::Think(_) => None,
         };
@@ -253,6 +256,7 @@ impl Clients {
     pub(crate) fn draw_network(&self, command: Command, is_response: bool) -> u64 {
         let session = &self.sessions[command.client() as usize];
         let key = self.clients[session.client as usize].key.subkey(session.op_number);
+        // Keyed by the attempt, so that a retry is not lost just because the original was.
         key.draw_pair(NETWORK_DRAW, u64::from(session.attempts) << 1 | u64::from(is_response))
     }
 
@@ -292,6 +296,7 @@ impl Clients {
         let to = match self.owner(session_id).target {
             // A removed node may give the same stale hint forever, so every node must get a turn.
             _ if self.dynamic_membership => next_node,
+            // Another session of this client has moved on to a different node, so try that one.
             target if target != last_target => target,
             target => NodeId((target.0 + 1) % self.nodes),
         };
@@ -306,6 +311,7 @@ impl Clients {
         result: Value,
     ) -> Option<CompletedOperation> {
         let session = self.sessions.get_mut(command.client() as usize)?;
+        // A late or duplicate response: the operation was already answered or abandoned.
         if !session.waits_for(command) {
             return None;
         }
@@ -332,6 +338,7 @@ impl Clients {
             ClientKind::Scripted(_) | ClientKind::ReadProbe
         );
         let is_closed = session.client < self.first_open;
+        // Without the redirect limit, nodes with stale hints could bounce a request between them.
         if !may_redirect
             || ignores_hints
             || is_closed && !matches!(self.owner(command.client()).kind, ClientKind::Probe(_))
@@ -404,6 +411,7 @@ impl Clients {
 
     fn give_up(&mut self, session_id: u32) -> TimeoutAction {
         let session = &mut self.sessions[session_id as usize];
+        // The session is not reused, because the abandoned operation may still take effect.
         session.is_pending = false;
         let (client, op_number) = (session.client, session.op_number);
         self.pending_count -= 1;

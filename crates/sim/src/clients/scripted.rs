@@ -12,7 +12,7 @@ impl Clients {
     pub(crate) fn scripted_request(
         &mut self,
         script_id: u32,
-        ask: ScriptedRequest,
+        request_kind: ScriptedRequest,
         to: NodeId,
         now: Nanos,
         keys: &Keys,
@@ -21,8 +21,10 @@ impl Clients {
         let client =
             existing.map_or_else(|| self.add(ClientKind::Scripted(script_id), keys), |index| index as u32);
         self.clients[client as usize].target = to;
-        let (session, operation) = match ask {
+        let (session, operation) = match request_kind {
             ScriptedRequest::Again => {
+                // A retry keeps its session and serial number, so that the system can recognize it as a
+                // duplicate (thesis §6.3).
                 let session = self.sessions.iter().rposition(|session| session.client == client)?;
                 let operation = self.sessions[session].operation?;
                 return Some(NewOperation {
@@ -37,7 +39,14 @@ impl Clients {
             | ScriptedRequest::CompareAndSet(_) => {
                 let session = self.idle_session(client);
                 let value = self.next_command(session).word();
-                (session, workload::scripted_operation(ask, value, self.clients[client as usize].last_seen)?)
+                (
+                    session,
+                    workload::scripted_operation(
+                        request_kind,
+                        value,
+                        self.clients[client as usize].last_seen,
+                    )?,
+                )
             }
         };
         self.clients[client as usize].operation_count += 1;

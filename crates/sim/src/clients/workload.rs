@@ -20,7 +20,7 @@ const APPEND_WEIGHT: u64 = 2;
 /// The key that a client saw last, and the value of that key.
 pub(super) type LastSeen = Option<(u32, Value)>;
 
-/// Returns the `op_number` operation of a client.
+/// Returns the client's operation number `op_number`.
 pub(super) fn choose_operation(
     plan: &ClientPlan,
     client_key: Key,
@@ -38,6 +38,7 @@ pub(super) fn choose_operation(
         roll if roll < PUT_WEIGHT => Operation::Put { key: data_key, value },
         roll if roll < PUT_WEIGHT + APPEND_WEIGHT => Operation::Append { key: data_key, value },
         _ => {
+            // Expecting the last value seen gives the compare-and-set a chance to succeed.
             let (key, expected) = last_seen.unwrap_or((data_key, 0));
             Operation::CompareAndSet { key, expected, value }
         }
@@ -46,11 +47,11 @@ pub(super) fn choose_operation(
 
 /// Returns the operation for a scripted request, with `value` if it writes; `None` for a retry.
 pub(super) fn scripted_operation(
-    ask: ScriptedRequest,
+    request: ScriptedRequest,
     value: Value,
     last_seen: LastSeen,
 ) -> Option<Operation> {
-    Some(match ask {
+    Some(match request {
         ScriptedRequest::Get(key) => Operation::Get { key },
         ScriptedRequest::Put(key) => Operation::Put { key, value },
         ScriptedRequest::Append(key) => Operation::Append { key, value },
@@ -68,11 +69,8 @@ pub(super) fn value_after(operation: Operation, result: Value) -> Value {
         Operation::Get { .. } | Operation::Append { .. } => result,
         Operation::Put { value, .. } => value,
         Operation::CompareAndSet { expected, value, .. } => {
-            if result == expected {
-                value
-            } else {
-                result
-            }
+            // A compare-and-set returns the previous value, whether or not it succeeded.
+            if result == expected { value } else { result }
         }
     }
 }

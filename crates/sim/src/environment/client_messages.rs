@@ -29,6 +29,7 @@ impl Environment {
         self.digest.absorb(index, command.word());
         self.record(node, RecordKind::Replied, command_detail(Some(command), index));
         let applied = self.states.outcome(node, command, &self.checks);
+        // The command took effect at an earlier index, so the entry at `index` is a deduplicated retry.
         if applied.is_some_and(|applied| applied.index < index) {
             self.mark(Marker::RetryFromSession);
         }
@@ -95,8 +96,8 @@ impl Environment {
     }
 
     /// Sends a client's request.
-    pub(crate) fn send_request(&mut self, send_request: Request) {
-        let Request { command, to, .. } = send_request;
+    pub(crate) fn send_request(&mut self, request: Request) {
+        let Request { command, to, .. } = request;
         if let Some(deadline) = self.clients.arm_timeout(command, self.now) {
             self.queue.push(deadline, ScheduledEvent::ClientTimeout(command.client()).pack());
         }
@@ -104,7 +105,7 @@ impl Environment {
             return self.record_client(RecordKind::RequestLost, to, command);
         };
         let slot = self.requests.allocate();
-        self.requests[slot] = Some(send_request);
+        self.requests[slot] = Some(request);
         self.schedule(delay, ScheduledEvent::Request(slot));
     }
 
@@ -128,6 +129,7 @@ impl Environment {
                 }
             }
             Response::Done { result, read_at } => {
+                // Only the first response to a pending operation enters the history.
                 let Some(completed) = self.clients.complete(command, from, result) else { return };
                 if self.checks_enabled {
                     let at = At { time: self.now, step: self.steps, node: from };

@@ -99,6 +99,7 @@ impl Environment {
             return (RecordKind::Cut(kind), 0, Delivery::Dropped);
         }
         match delivery {
+            // An ordered connection cannot skip a message, so losing one breaks it.
             Delivery::Dropped => self.disconnect(from, to),
             Delivery::Held => {}
             Delivery::InFlight { .. } => {
@@ -124,6 +125,7 @@ impl Environment {
             let other = &messages[other];
             (other.from, other.to) == (from, to) && (last_resolved + 1..sequence).contains(&other.sequence)
         };
+        // If no predecessor is held, they are all in the event queue: requeue this message behind them.
         if !self.interceptor.hold_behind(slot, is_before) {
             let arrival = self.connections.reserve_arrival(from, to, self.now);
             self.queue.push(arrival, ScheduledEvent::Deliver(slot).pack());
@@ -134,6 +136,7 @@ impl Environment {
     /// Schedules the delivery of messages that an interception has released.
     pub(crate) fn schedule_released(&mut self, mut released: Vec<HeldMessage>) {
         if self.connections.are_enabled() {
+            // Arrival times are reserved in this order, so it must be the send order.
             released.sort_by_key(|held| self.messages[held.slot].sequence);
         }
         for HeldMessage { slot, delay, .. } in released {
@@ -167,6 +170,7 @@ impl Environment {
 
     /// Breaks a connection. The nodes try to connect again after a while.
     fn disconnect(&mut self, a: NodeId, b: NodeId) {
+        // A connection that is already down has a reconnection attempt scheduled.
         if self.connections.is_up(a, b) {
             self.connections.connected_peers[a.slot()] &= !b.bit();
             self.connections.connected_peers[b.slot()] &= !a.bit();
@@ -183,6 +187,7 @@ impl Environment {
         }
         self.connections.connected_peers[a.slot()] |= b.bit();
         self.connections.connected_peers[b.slot()] |= a.bit();
+        // Messages sent on the old connection must not arrive on the new one.
         self.connections.drop_in_flight(a, b);
         self.connections.drop_in_flight(b, a);
         true

@@ -195,6 +195,8 @@ impl Environment {
         self.observations.clear();
         self.observations.resize(nodes, Observation::default());
         self.messages.reset();
+        // Slots are reused across runs. Their old entry counts must not be subtracted from this run's
+        // `stored_entries`.
         self.messages.iter_mut().for_each(|envelope| envelope.info.entries = 0);
         self.requests.reset();
         self.responses.reset();
@@ -318,6 +320,7 @@ impl Environment {
         let process = &mut self.processes[node.slot()];
         let (deadline, step) =
             (self.now.saturating_add(process.clock.to_virtual_duration(delay)), process.step);
+        // An event is queued only if none is already queued for this deadline or an earlier one.
         if process.timer(timer).set(deadline, step) {
             self.queue.push(deadline, ScheduledEvent::Timer(node, timer).pack());
         }
@@ -332,6 +335,7 @@ impl Environment {
         let process = &mut self.processes[node.slot()];
         process.timer(timer).cancel();
         if timer == TimerId::ELECTION {
+            // Otherwise an earlier request in this step would arm the timer again when the step ends.
             process.election_timer_requested = false;
         }
     }
@@ -360,6 +364,7 @@ impl Environment {
     #[cold]
     pub(crate) fn mark_bug_triggered(&mut self, node: NodeId) {
         let at = self.at(node);
+        // A step is listed once, however often the bug triggers in it.
         if self.bug_steps.last() != Some(&at) {
             self.bug_steps.push(at);
         }
@@ -367,6 +372,7 @@ impl Environment {
 
     pub(crate) fn apply_always(&mut self, node: NodeId, index: Index, command: Command) {
         let Some(operation) = self.checks.operation(command) else {
+            // No client issued this command, so there is no deduplication to skip.
             return self.apply(node, iter::once((index, Some(command))));
         };
         // Skipping deduplication changes behavior only if the command was already applied.
@@ -388,6 +394,7 @@ impl Environment {
         let at = self.at(node);
         let ApplyOutcome { result, hash } = outcome;
         self.changed_aspects |= Aspects::NUMBERS;
+        // Only the first node to apply an index counts it as a commit.
         if index > self.counters.max_applied {
             (self.counters.max_applied, self.counters.last_commit_at) = (index, self.now);
             self.counters.commits += u64::from(command.is_some());
@@ -406,14 +413,15 @@ impl Environment {
     }
 }
 
-/// The mean of a distribution, from a thousand evenly spaced draws.
+/// Estimates the mean of a distribution from 1,024 evenly spaced draws.
 fn mean(distribution: &Distribution) -> Nanos {
     let draws = (0..1024_u32).map(|i| (i << 22) + (1 << 21));
+    // Divide before adding, so that the sum of long latencies does not overflow.
     draws.map(|bits| distribution.sample(bits) / 1024).fold(0, Nanos::saturating_add)
 }
 
-/// The details of a command for the trace: the client, counted from 1, and the serial in `a` and `b`, and the index in
-/// `term`.
+/// Encodes a command for the trace: `a` is the client, counted from 1, `b` the serial number, and
+/// `term` the log index.
 pub(crate) fn command_detail(command: Option<Command>, index: Index) -> Detail {
     let (a, b) = command.map_or((0, 0), |command| (u64::from(command.client()) + 1, command.serial()));
     Detail { term: index, a, b, ..Detail::default() }

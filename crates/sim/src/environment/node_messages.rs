@@ -41,7 +41,7 @@ pub(crate) struct Envelope {
 pub(super) enum Delivery {
     /// The message never arrives.
     Dropped,
-    /// The message will arrive. If `copy_envelope` is set, a duplicate arrives after that delay.
+    /// The message will arrive. If `duplicate_delay` is set, a duplicate arrives after that delay.
     InFlight { duplicate_delay: Option<Nanos> },
     /// It waits until all interceptions that hold it have ended.
     Held,
@@ -59,11 +59,13 @@ impl Environment {
         reserved_slot: Option<u32>,
     ) -> Option<SentSlots> {
         let at = self.at(from);
+        // The checker goes first: sending an invalid message is a violation even if it is then lost.
         if self.checks_enabled {
             self.checks.sent(at, to, info);
             self.checks.sends_commit_index(at, info);
         }
         let (outcome, sequence) = self.network.send(from, to, info);
+        // Fast path for the common case, in which nothing intercepts or logs messages.
         let (record_kind, delay, delivery) =
             match self.interceptor.can_be_skipped() && self.action_log.is_none() {
                 true => default_delivery(outcome, info.kind),
@@ -82,6 +84,7 @@ impl Environment {
             self.record_message_content(info);
         }
         if delivery == Delivery::Dropped {
+            // A deferred send already has an envelope, which is not needed for a lost message.
             reserved_slot.into_iter().for_each(|slot| self.messages.release(slot));
             return None;
         }
@@ -162,6 +165,7 @@ impl Environment {
         let Envelope { info, from, to, sequence, sent_step, .. } = self.messages[slot];
         let copy = self.create_envelope(from, to, &info);
         (self.messages[copy].sequence, self.messages[copy].is_duplicate) = (sequence, true);
+        // The copy was caused by the original send, not by the sender's latest step.
         self.messages[copy].sent_step = sent_step;
         copy
     }
@@ -215,7 +219,7 @@ impl Environment {
     }
 }
 
-/// The fate of a message that no interception affects.
+/// The trace record, delay and delivery of a message that no interception affects.
 fn default_delivery(outcome: SendOutcome, kind: Kind) -> (RecordKind, Nanos, Delivery) {
     match outcome {
         SendOutcome::Cut => (RecordKind::Cut(kind), 0, Delivery::Dropped),
@@ -237,7 +241,7 @@ fn digest_words(info: &MessageInfo) -> (u64, u64) {
     )
 }
 
-/// The details of a message for the trace. `a` is the acknowledged index, or the index before the entries. `b` tells
+/// Encodes a message for the trace. `a` is the acknowledged index, or else `prev_log_index`. `b` is
 /// whether a reply is positive; for other messages it is the number of entries.
 pub(crate) fn message_detail(peer: NodeId, cause: u32, info: &MessageInfo) -> Detail {
     // Trace readers interpret `a` of a successful reply as the acknowledged index.

@@ -1,7 +1,7 @@
 //! Records what each step handles and what it changes.
 //!
 //! These records feed the digest, the trace, the checker and the gauges. The latest observation of
-//! each node is stored in `looks`.
+//! each node is stored in `observations`.
 
 use crate::contract_types::{HardState, TimerId, Transferred};
 use crate::environment::node_messages::{Envelope, message_detail};
@@ -127,13 +127,13 @@ impl Environment {
         if self.checks_enabled {
             self.checks.transfer_requested(at, to);
         }
-        self.administered(at, AdminEvent::TransferAsked, Detail { peer: to, ..Detail::default() });
+        self.record_admin_event(at, AdminEvent::TransferAsked, Detail { peer: to, ..Detail::default() });
     }
 
     /// Records that a step handles the request to take a snapshot.
     pub(crate) fn record_snapshot_request(&mut self, at: At) {
         self.digest.absorb(pack_time_and_node(at), 9);
-        self.administered(at, AdminEvent::SnapshotAsked, Detail::default());
+        self.record_admin_event(at, AdminEvent::SnapshotAsked, Detail::default());
     }
 
     /// Records how a transfer of leadership has ended.
@@ -150,7 +150,7 @@ impl Environment {
         }
         self.digest.absorb(pack_time_and_node(at), (outcome as u64) << 12 | u64::from(to.0) << 4 | 8);
         let detail = Detail { peer: to, ..Detail::default() };
-        self.administered(at, AdminEvent::TransferEnded(outcome), detail);
+        self.record_admin_event(at, AdminEvent::TransferEnded(outcome), detail);
     }
 
     /// Records that a step handles the membership change request encoded in `command`.
@@ -160,7 +160,7 @@ impl Environment {
         if self.checks_enabled {
             self.checks.change_requested(at, members);
         }
-        self.administered(at, AdminEvent::ChangeAsked, members_detail(members));
+        self.record_admin_event(at, AdminEvent::ChangeAsked, members_detail(members));
     }
 
     /// Records the result of a membership change; `members` is `None` if the node rejected it.
@@ -173,12 +173,12 @@ impl Environment {
         self.committed_membership = members.or(self.committed_membership);
         let digest_word = members.and_then(Membership::to_command).map_or(0, Command::word);
         self.digest.absorb(pack_time_and_node(at), digest_word);
-        self.administered(at, outcome, members_detail(members.unwrap_or_default()));
+        self.record_admin_event(at, outcome, members_detail(members.unwrap_or_default()));
     }
 
-    fn administered(&mut self, at: At, administered: AdminEvent, detail: Detail) {
-        self.counters.admin_counts.add(administered);
-        self.trace.record(at, administered.record_kind(), detail);
+    fn record_admin_event(&mut self, at: At, event: AdminEvent, detail: Detail) {
+        self.counters.admin_counts.add(event);
+        self.trace.record(at, event.record_kind(), detail);
     }
 
     pub(crate) fn arm_election_timer(&mut self, node: NodeId, observation: &Observation) {
@@ -186,6 +186,7 @@ impl Environment {
         process.election_timer_requested = false;
         let timeout = process.draw_election_timeout(observation.term, observation.role, &self.timing);
         self.set_timer(node, TimerId::ELECTION, timeout);
+        // Handling a pre-vote request must not change the receiver's state, including its timer.
         if self.checks.handles_pre_vote(node) {
             self.checks.changed_in_pre_vote(node, Changed::ElectionTimer);
         }
@@ -199,8 +200,8 @@ impl Environment {
         }
     }
 
-    /// Adds the state of a replica after a step to the digest, and what has changed to the trace and the tally. Returns
-    /// true if its role or its term has changed.
+    /// Adds a node's state after a step to the digest, and its changes to the trace and the counters.
+    /// Returns true if its role or term has changed.
     #[inline(always)]
     pub(crate) fn record_observation(&mut self, node: NodeId, observation: &Observation) -> bool {
         self.digest.absorb(

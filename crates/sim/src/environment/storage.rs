@@ -21,6 +21,7 @@ impl Environment {
         suffix: Option<(Index, &[Entry])>,
     ) {
         let process = &mut self.processes[node.slot()];
+        // Every unhealthy disk rejects writes, even one that can still sync.
         if process.disk.condition != DiskCondition::Healthy {
             return self.fail_disk_operation(node);
         }
@@ -52,6 +53,7 @@ impl Environment {
         self.absorb_bytes(node, update.blob.as_deref().unwrap_or_default());
         for (name, value) in &update.values {
             self.absorb_bytes(node, name.as_bytes());
+            // The flag distinguishes a deleted value from an empty one.
             self.digest.absorb(name.len() as u64, u64::from(value.is_some()));
             self.absorb_bytes(node, value.as_deref().unwrap_or_default());
         }
@@ -141,6 +143,7 @@ impl Environment {
     pub(crate) fn restore(&mut self, node: NodeId, snapshot: Snapshot) {
         let at = self.at(node);
         let state = self.states.restore_snapshot(node, snapshot);
+        // A node that loads its own snapshot at startup is not installing one.
         if !self.processes[node.slot()].starting {
             self.mark(Marker::SnapshotInstalled);
         }
@@ -158,6 +161,7 @@ impl Environment {
         if self.processes[node.slot()].disk.has_staged_metadata() {
             self.write(node, None, None);
         }
+        // That write may have failed, which discards the rest of the step, including this sync.
         if self.processes[node.slot()].disk_failed {
             return;
         }
@@ -167,7 +171,9 @@ impl Environment {
         }
         let key = process.disk_key;
         let finish_time = process.disk.sync(self.now, token, process.step, &self.sync_latency, key);
+        // A sync without a token is synchronous: the node handles no events until it finishes.
         process.blocked = token.is_none();
+        // The incarnation lets the completion be ignored if the node crashes in the meantime.
         let incarnation = process.incarnation;
         self.queue.push(finish_time, ScheduledEvent::Synced(node, incarnation).pack());
         if token.is_none() {
@@ -197,6 +203,7 @@ impl Environment {
             return;
         }
         let (at, hard_state) = (self.at(node), hard_state.map(|state| (state.term, state.vote)));
+        // Entries that come with a snapshot are reported together with it, below.
         self.checks.durable(at, hard_state, suffix.filter(|_| snapshot.is_none()));
         if let Some(Snapshot { last_index, last_term, .. }) = snapshot {
             let tail = self.processes[node.slot()].disk.written_log();

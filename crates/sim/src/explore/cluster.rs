@@ -36,7 +36,7 @@ pub(super) struct Step {
     pub record_count: usize,
 }
 
-/// A cluster that has executed the schedule in `way`.
+/// A cluster that has executed the schedule in `path`.
 pub(super) struct ReplayCluster<S: System> {
     /// `None` only during a restart.
     world: Option<World<S>>,
@@ -79,6 +79,7 @@ impl<S: System> ReplayCluster<S> {
         };
         cluster.restart();
         let records = cluster.world().environment.trace.records();
+        // A message sent at startup was not held, so start again with links that keep it in flight.
         if records.iter().any(|record| matches!(record.what, RecordKind::Sent(_))) {
             model::delay_first_messages(&mut cluster.world_mut().plan);
             (cluster.error, cluster.program_failure) = (None, None);
@@ -231,6 +232,7 @@ impl<S: System> ReplayCluster<S> {
                 Some(self.in_flight.remove(index).0)
             }
             (_, EventSubject::Message(index)) => {
+                // Deliver a copy, so that the original stays in flight.
                 let slot = self.in_flight[index].0;
                 Some(self.world_mut().copy_message(slot))
             }
@@ -253,6 +255,7 @@ impl<S: System> ReplayCluster<S> {
                 (ExploreEvent::Arrives(_) | ExploreEvent::CopyArrives(_), None) => {}
             }
         });
+        // An unused crash point must not carry over into the node's next step.
         self.world_mut().environment.processes[node.slot()].crash_after = None;
     }
 
@@ -302,6 +305,7 @@ impl<S: System> ReplayCluster<S> {
             Err(panic) => {
                 let is_program = panic.is::<Blame>();
                 let finding = world.panic_finding(panic);
+                // Each failure of an external program costs a new process or a timeout, so stop at the first.
                 if is_program {
                     self.set_error(finding.facts.iter().map(|fact| fact.text.as_str()).collect());
                     self.program_failure = Some((self.path.clone(), finding.clone()));
@@ -320,10 +324,11 @@ impl<S: System> ReplayCluster<S> {
         if self.path.is_empty() {
             slots.extend(environment.matching_in_flight(model::ALL_MESSAGES));
             slots.sort_by_key(|slot| {
-                let Envelope { from, to, sequence: index, .. } = environment.messages[*slot];
-                (from, to, index)
+                let Envelope { from, to, sequence, .. } = environment.messages[*slot];
+                (from, to, sequence)
             });
         }
+        // Discard queued timers and deliveries: from here on, events occur only when they are chosen.
         environment.queue.reset();
         let mut sent = Vec::with_capacity(slots.len());
         for (position, slot) in slots.into_iter().enumerate() {

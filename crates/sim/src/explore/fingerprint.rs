@@ -19,6 +19,7 @@ impl Hasher for Fingerprint {
 
     fn write(&mut self, bytes: &[u8]) {
         for chunk in bytes.chunks(8) {
+            // Starting from the length distinguishes short chunks that differ only in leading zeros.
             let word = chunk.iter().fold(chunk.len() as u64, |word, byte| word << 8 | u64::from(*byte));
             self.write_u64(word);
         }

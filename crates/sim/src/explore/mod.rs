@@ -13,13 +13,14 @@
 //! | choices, bounds, and the explorer | this file |
 //! | states and their enabled events | `state` |
 //! | cached step results | `step_cache` |
-//! | a real cluster that executes steps and checks states | `trial` |
+//! | a real cluster that executes steps and checks states | `cluster` |
 //! | fingerprints of nodes and messages | `observe` |
 //! | the history that nodes share | `shared_history` |
 //! | random schedules | `sample` |
 //! | the environment, which has no spontaneous events | `model` |
 //! | converting a schedule to a scenario | `to_plan` |
 
+mod cluster;
 mod fingerprint;
 mod model;
 mod observe;
@@ -28,7 +29,6 @@ mod shared_history;
 mod state;
 mod step_cache;
 mod to_plan;
-mod trial;
 
 pub use fingerprint::{Fingerprint, Table, fingerprint};
 pub use sample::Sample;
@@ -180,8 +180,8 @@ pub trait Explorer {
     /// or its nodes depend on more than their inputs.
     fn judge(&mut self) -> Result<Option<Finding>, Unsupported>;
 
-    /// Returns true if messages may arrive any number of times. That is so unless the bounds limit it, or the system has no
-    /// fingerprints.
+    /// Returns true if messages may be delivered any number of times, which is the case unless the
+    /// bounds limit duplicates or the system has no fingerprints.
     fn repeats_messages(&self) -> bool;
 
     /// Calls `visit` with every enabled choice that can lead to a new state, and the fingerprint of
@@ -252,6 +252,7 @@ impl<S: System> Exploration<S> {
     ) -> Result<Self, Unsupported> {
         let cache = StepCache::<S>::new(model::exploration_plan(plan), bounds, waived)?;
         let initial = cache.initial_state(bounds);
+        // Automatic delivery is sound only if it does not consume the message.
         let granularity = if cache.redelivers_messages() { granularity } else { Granularity::Events };
         let (path, progress, sample_results) = Default::default();
         Ok(Self {
@@ -279,6 +280,7 @@ impl<S: System> Explorer for Exploration<S> {
             if state.has_subject(choice.happens) {
                 self.cache.advance(&mut state, &mut self.path, *choice, self.granularity);
             } else {
+                // The choice was enabled when it was listed, so the same path has led to another state.
                 self.cache.cluster.report_divergence();
             }
             self.states.push((state, self.path.len()));
@@ -342,12 +344,12 @@ impl<S: System> Explorer for Exploration<S> {
     }
 
     fn program_failure(&mut self) -> Option<(Finding, Plan, usize)> {
-        let trial = &mut self.cache.cluster;
-        let (path, finding) = trial.program_failure.take()?;
+        let cluster = &mut self.cache.cluster;
+        let (path, finding) = cluster.program_failure.take()?;
         // Building the scenario replays steps, which a pending error would block.
-        let refusal = trial.error.take();
-        let plan = to_plan::scenario(trial, &path, true);
-        trial.error = refusal;
+        let error = cluster.error.take();
+        let plan = to_plan::scenario(cluster, &path, true);
+        cluster.error = error;
         Some((finding, plan, path.len()))
     }
 }

@@ -46,6 +46,7 @@ pub(super) fn observe_node<S: System>(
         environment.trace.records().iter().filter(|record| record.what == RecordKind::Became(Role::Leader));
     facts.extend(elections_won.map(|record| fingerprint(&("leads", record.term, record.node))));
     let (is_leader, can_time_out) = (observation.role == Role::Leader, world.can_time_out(id));
+    // The checker cannot see private in-memory state, so this fingerprint leaves it out.
     let visible = hasher.finish();
     let memory = replicas[id.slot()].as_ref().map(|replica| replica.fingerprint().unwrap_or(history));
     NodeSummary {

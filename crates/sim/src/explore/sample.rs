@@ -1,7 +1,7 @@
 //! Random schedules within the bounds. They run in a real cluster without caching steps or merging
 //! states, so they validate a system's fingerprints and give a digest of its behavior.
 
-use crate::explore::trial::ReplayCluster;
+use crate::explore::cluster::ReplayCluster;
 use crate::explore::{Bounds, Choice, ExploreEvent, ScheduleProgress, Table, fingerprint};
 use crate::replica::{System, Unsupported};
 use whitewater_scenario::draws::mix;
@@ -51,6 +51,7 @@ pub(super) fn run<S: System>(
             next_undelivered = index.saturating_add(1);
         }
         let chosen = next.copied().unwrap_or_else(|| events[random_below(events.len())]);
+        // Mid-step crashes are kept rare, so that most schedules make progress first.
         let crashes = state.may_crash_in(chosen) && random_below(32) == 0;
         let choice =
             Choice { happens: chosen, crash_after: if crashes { 1 + random_below(4) as u8 } else { 0 } };
@@ -62,6 +63,7 @@ pub(super) fn run<S: System>(
             sample.violated_after = Some(length);
             break;
         }
+        // The explorer's cache assumes that equal keys give equal results. This tests that assumption.
         if *results.entry(state.cache_key(choice)).or_insert(result) != result {
             cluster.report_divergence();
         }

@@ -110,8 +110,9 @@ impl State {
     /// Hashes everything that a choice's result depends on. The remaining timer budget implies the
     /// time.
     #[inline]
-    pub(super) fn cache_key(&self, Choice { happens: chosen, crash_after }: Choice) -> u64 {
-        let event_hash = match chosen {
+    pub(super) fn cache_key(&self, Choice { happens: event, crash_after }: Choice) -> u64 {
+        let event_hash = match event {
+            // Keyed by content, not index: the same message has different indexes in different states.
             ExploreEvent::Arrives(index) | ExploreEvent::CopyArrives(index) => {
                 self.in_flight[usize::from(index)].fingerprint
             }
@@ -123,7 +124,7 @@ impl State {
         };
         let context =
             u32::from_le_bytes([0, crash_after, self.remaining.timeouts, self.remaining.heartbeats]);
-        let node = self.nodes[self.actor(chosen).slot()].fingerprint;
+        let node = self.nodes[self.actor(event).slot()].fingerprint;
         node.rotate_left(31) ^ self.shared.fingerprint.rotate_left(13) ^ event_hash ^ u64::from(context)
     }
 
@@ -164,6 +165,7 @@ impl State {
         let Bounds { timeouts, heartbeats, requests, crashes, copies } = self.remaining;
         let mut events = Vec::with_capacity(self.in_flight.len() + 4 * self.nodes.len());
         for (index, message) in (0..=u8::MAX).zip(&self.in_flight) {
+            // Delivery to a crashed node equals message loss, which needs no event of its own.
             if self.nodes[message.to.slot()].is_up {
                 events.push(ExploreEvent::Arrives(index));
                 events.extend(copies.filter(|count| *count > 0).map(|_| ExploreEvent::CopyArrives(index)));

@@ -1,8 +1,8 @@
 //! A cache of step results, keyed by the node's state and the event that it handles.
 
+use crate::explore::cluster::{ReplayCluster, Step};
 use crate::explore::model;
 use crate::explore::state::{InFlight, State};
-use crate::explore::trial::{ReplayCluster, Step};
 use crate::explore::{Bounds, Choice, ExploreEvent, Granularity, LAST_EFFECT, Table};
 use crate::replica::{System, Unsupported};
 use crate::world::systems::{Systems, unforceable_error};
@@ -45,6 +45,7 @@ impl<S: System> StepCache<S> {
         // Symmetry reduction is sound only if all nodes start in the same state.
         let is_symmetric = plan.stored.is_empty() && !has_non_members && systems.treat_nodes_alike();
         let cluster = ReplayCluster::new(plan, bounds.copies.is_none(), waived)?;
+        // Messages sent at startup already distinguish the nodes from each other.
         let (redelivers, is_symmetric) = (cluster.redelivers, is_symmetric && cluster.envelopes().is_empty());
         Ok(Self {
             cluster,
@@ -79,12 +80,14 @@ impl<S: System> StepCache<S> {
     /// Executes `choice` and caches the result. Returns its index, or [`NO_OP_INDEX`] for a no-op.
     #[cold]
     fn execute_and_cache(&mut self, key: u64, state: &State, path: &[Choice], choice: Choice) -> u32 {
+        // Bounds memory use. Evicted steps are executed again when they are next needed.
         if self.steps.len() >= MAX_CACHED_STEPS || self.step_indexes.len() >= 4 * MAX_CACHED_STEPS {
             self.steps.clear();
             self.step_indexes.clear();
             self.crash_point_cache.clear();
         }
         self.cluster.replay(path);
+        // A result may be cached under `key` only if the replay really reached `state`.
         self.cluster.expect_state(state);
         let Some(step) = self.cluster.step(choice) else { return NO_OP_INDEX };
         let is_no_op = step.node == state.nodes[state.actor(choice.happens).slot()]
@@ -112,6 +115,7 @@ impl<S: System> StepCache<S> {
         let actor = state.actor(choice.happens);
         let changed = self.apply_choice(state, path, choice);
         if changed && granularity == Granularity::Changes {
+            // Only new messages, and those to the node that just changed, need to be reconsidered.
             self.deliver_reply_only_messages(state, path, |index, message: &InFlight| {
                 index >= old_len || message.to == actor
             });
@@ -141,6 +145,7 @@ impl<S: System> StepCache<S> {
             state.in_flight.remove(usize::from(index));
         }
         for message in &step.sent {
+            // With unlimited redelivery, a second copy of a message enables no new schedule.
             if !redelivers || !state.contains_message(message) {
                 state.in_flight.push(*message);
                 changed = true;
@@ -220,8 +225,10 @@ impl<S: System> StepCache<S> {
         // If the event advances the clocks, a crash before it subsumes no crash during it.
         let is_timed = advances_clocks(Choice { happens: event, crash_after: 0 }, &full_step);
         let (mut points, mut steps) = (Vec::new(), if is_timed { Vec::new() } else { vec![crash_before] });
+        // The crash after the last effect goes first, so that it can subsume earlier crash points.
         for crash_after in [LAST_EFFECT].into_iter().chain(1..LAST_EFFECT) {
             let Some(step) = step_for(event, crash_after) else { return points };
+            // The step's number of effects is unknown. Stop once a crash equals one after the last effect.
             let is_last = crash_after != LAST_EFFECT && step == full_step;
             if !steps.iter().any(|other| subsumes(other, &step)) {
                 points.push(crash_after);

@@ -1,8 +1,8 @@
 //! Converts a schedule to a plan, in which each choice becomes timeline actions.
 
 use crate::environment::node_messages::Envelope;
+use crate::explore::cluster::{ReplayCluster, effects_before_crash};
 use crate::explore::model::{CLIENT, MILLISECOND, WRITE, action, all_nodes, clock_advance_before};
-use crate::explore::trial::{ReplayCluster, effects_before_crash};
 use crate::explore::{Choice, EventSubject, ExploreEvent};
 use crate::replica::System;
 use whitewater_scenario::plan::{Action, MessageFilter, MessageSelector, Plan, Target, TrafficAction};
@@ -18,6 +18,7 @@ pub(super) fn scenario<S: System>(
     if path.is_empty() {
         return plan;
     }
+    // Identify messages by fingerprint, because their indexes change once deliveries consume them.
     let message_at = |position: usize| {
         cluster.replay(&path[..position]);
         cluster.message_fingerprint(path[position].happens)
@@ -31,6 +32,7 @@ pub(super) fn scenario<S: System>(
         let event =
             message.map_or(choice.happens, |hash| cluster.delivery_event(hash, later.contains(message)));
         let choice = Choice { happens: event, ..*choice };
+        // Clock jumps are left out of the scenario if no node could notice them.
         let jump = clock_advance_before(event).filter(|_| reads_clock);
         let jump = jump.map(|delta| Action::Jump(Target::Nodes(all_nodes(&plan)), delta));
         let actions = jump.into_iter().chain(actions_for(cluster, choice));
@@ -69,6 +71,7 @@ fn actions_for<S: System>(
         ExploreEvent::Restart(_) => Action::Restart(target),
     };
     let crash = effects_before_crash(crash_after).map(|effects| Action::CrashAfterEffects(target, effects));
+    // The crash must be armed before the event that it interrupts.
     crash.into_iter().chain([action]).collect()
 }
 

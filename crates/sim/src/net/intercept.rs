@@ -64,6 +64,7 @@ impl Interception {
                 None => true,
                 Some(Kind::RequestVote | Kind::RequestVoteReply) => criteria.include_votes && is_used(),
                 Some(Kind::AppendEntries | Kind::AppendEntriesReply) => is_used(),
+                // Systems differ in their use of other kinds, so require a match on this very link.
                 Some(_) => self.intercepted_links[from.slot()] & to.bit() != 0,
             }
     }
@@ -188,6 +189,7 @@ impl Interceptor {
                     effect.held = true;
                     self.holders.push(interception.id);
                 }
+                // If several interceptions set a delay, the oldest one wins.
                 Interference::Delay(delay) => _ = effect.delay.get_or_insert(delay),
                 Interference::Duplicate(delay) => _ = effect.duplicate_delay.get_or_insert(delay),
             }
@@ -244,6 +246,7 @@ impl Interceptor {
             });
             delays.max()
         };
+        // Timeouts depend on the whole round trip, so the delay of the reply counts too.
         delay(from, to).filter(|outbound| {
             outbound.saturating_add(delay(to, from).unwrap_or(0)) >= criteria.max_round_trip
         })
@@ -302,7 +305,8 @@ impl Interceptor {
         self.active.retain(|rule| !should_end(rule.id));
         self.stragglers.active.retain(|straggler| !should_end(straggler.id));
         self.clogs.retain(|clog| !should_end(clog.id));
-        self.held.iter_mut().for_each(|held| held.holder_ids.retain(|holder_ids| !should_end(*holder_ids)));
+        // A message is released only when its last holder ends.
+        self.held.iter_mut().for_each(|held| held.holder_ids.retain(|id| !should_end(*id)));
         let (released, held) =
             std::mem::take(&mut self.held).into_iter().partition(|held| held.holder_ids.is_empty());
         self.held = held;

@@ -45,7 +45,7 @@ struct Link {
     scale: u32,
     /// For each message kind: the term of the last message, and how many were sent in that term.
     sent_in_term: [(Term, u32); Kind::COUNT],
-    /// How many messages were ever sent on the link, and the highest number of a message that has arrived.
+    /// The sequence number of the last message sent, and the highest one that has arrived.
     sequence: u32,
     highest_delivered: u32,
 }
@@ -82,6 +82,7 @@ impl Network {
         for from in 0..nodes {
             for to in 0..nodes {
                 let (from, to) = (NodeId(from as u8), NodeId(to as u8));
+                // If several per-link overrides match, the last one wins.
                 let rule = plan.links.iter().rposition(|(a, b, _)| a & from.bit() != 0 && b & to.bit() != 0);
                 let key = keys.link(from, to);
                 self.links.push(Link {
@@ -109,6 +110,8 @@ impl Network {
         let link = &mut self.links[from.slot() * self.nodes + to.slot()];
         link.sequence += 1;
         let (term, count) = &mut link.sent_in_term[info.kind.row()];
+        // Count per kind and term, so that an extra message does not shift the draws of other kinds or
+        // later terms.
         if *term != info.term {
             (*term, *count) = (info.term, 0);
         }
@@ -152,8 +155,10 @@ impl Network {
         let mut blocked = [0; 64];
         for (node, blocked) in blocked.iter_mut().enumerate().take(self.nodes) {
             let node = NodeId(node as u8);
+            // A node can always reach itself.
             *blocked = all_nodes & !(reaches(node) | node.bit());
         }
+        // A cut that blocks no link must not make the network count as partitioned.
         if blocked.iter().all(|&blocked| blocked == 0) {
             return false;
         }
@@ -173,6 +178,7 @@ impl Network {
     pub(crate) fn remove_cut(&mut self, id: u32) -> bool {
         let before = self.cuts.len();
         self.cuts.retain(|cut| cut.id != id);
+        // Cuts may overlap, so rebuild the union instead of clearing this cut's bits.
         self.merge_cuts();
         self.cuts.len() < before
     }
@@ -209,6 +215,7 @@ impl Network {
 
 /// Draws a link's latency scale factor, in parts per million.
 fn draw_latency_scale(asymmetry: Chance, key: Key) -> u32 {
+    // The cap keeps the factor above zero.
     let spread = (asymmetry.to_per_billion() / 1_000).min(u64::from(UNIT_SCALE) - 1);
     between(key.draw(SCALE_DRAW), u64::from(UNIT_SCALE) - spread, u64::from(UNIT_SCALE) + spread) as u32
 }
@@ -217,6 +224,7 @@ fn draw_outcome(draw: u64, plan: &LinkPlan, scale: u32, reliable: bool) -> SendO
     if !reliable && plan.loss.happens(draw, 16) {
         return if plan.is_ordered() { retransmission(draw, plan, scale) } else { SendOutcome::Lost };
     }
+    // The delay uses only the top 24 bits. The bits below them decide reordering.
     let mut delay = scaled(plan.latency.sample((draw >> 32) as u32 & !0xff), scale, UNIT_SCALE);
     let mut duplicate_delay = None;
     if !reliable {
@@ -224,6 +232,7 @@ fn draw_outcome(draw: u64, plan: &LinkPlan, scale: u32, reliable: bool) -> SendO
             delay = delay.saturating_mul(REORDER_DELAY_FACTOR);
         }
         if plan.duplicate.happens(draw >> 16, 12) {
+            // All 64 bits of the draw are taken, so derive new ones for the duplicate's delay.
             let latency = plan.latency.sample((mix(draw, 1) >> 32) as u32);
             duplicate_delay = Some(scaled(latency, scale, UNIT_SCALE));
         }

@@ -28,9 +28,10 @@ impl<M: Clone + Default> Payloads<M> {
     }
 
     #[inline(never)]
-    fn copy(&mut self, slot: u32, copy: u32) {
+    fn copy(&mut self, slot: u32, target_slot: u32) {
+        // Take the message out, because two slots cannot be borrowed at once.
         if let Some(message) = self.take(slot) {
-            self.slot_mut(copy).clone_from(&message);
+            self.slot_mut(target_slot).clone_from(&message);
             self.put_back(slot, message);
         }
     }

@@ -34,6 +34,7 @@ impl Straggler {
         if !self.selector.matches(from, to, info) {
             return (self.isolated & (from.bit() | to.bit()) != 0).then_some(Interference::Drop);
         }
+        // The first match picks the node to isolate. From then on, only its messages match.
         if self.isolate == Some(Endpoint::Sender) {
             (self.isolated, self.selector.from) = (from.bit(), from.bit());
         } else if self.isolate == Some(Endpoint::Receiver) {
@@ -41,6 +42,7 @@ impl Straggler {
         }
         let is_retry = self.delayed[from.slot()] & to.bit() != 0;
         self.delayed[from.slot()] |= to.bit();
+        // Retransmissions are dropped, or they would overtake the delayed message and hide its effect.
         Some(if is_retry { Interference::Drop } else { Interference::Delay(self.delay) })
     }
 }

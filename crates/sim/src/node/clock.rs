@@ -32,6 +32,7 @@ impl Default for Clock {
 impl Clock {
     /// Draws the rate and the offset of the clock that `key` belongs to.
     pub(crate) fn new(plan: &ClockPlan, key: Key) -> Self {
+        // The cap keeps the slowest clock from standing still.
         let drift = plan.drift_ppm.min(NOMINAL_RATE - 1);
         let (slowest, fastest) = (u64::from(NOMINAL_RATE - drift), u64::from(NOMINAL_RATE + drift));
         let rate = between(key.draw(0), slowest, fastest) as u32;
@@ -46,6 +47,7 @@ impl Clock {
     /// The shortest virtual duration in which this clock advances by `duration`. Rounded up, so that a
     /// system that compares its clock with the deadline when a timer fires sees it as expired.
     pub(crate) fn to_virtual_duration(self, duration: Nanos) -> Nanos {
+        // Fast path: most clocks do not drift, which saves a division per timer.
         if self.rate == NOMINAL_RATE {
             return duration;
         }
@@ -64,6 +66,7 @@ impl Clock {
 
     /// Sets the rate; `None` restores the clock's own rate. Returns the new rate.
     pub(crate) fn set_rate(&mut self, rate: Option<u32>, now: Nanos) -> u32 {
+        // Rebase first, so that the new rate does not apply to time that has already passed.
         (self.base_reading, self.rate_set_at) = (self.read(now), now);
         self.rate = rate.unwrap_or(self.base_rate).max(1);
         self.rate
@@ -122,15 +125,15 @@ mod tests {
             set_at in 0..DAY,
             later in 0..DAY,
             delay in 0..DAY,
-            bits in 0..47,
+            shift in 0..47,
         ) {
-            let (now, delay) = (set_at + later, delay >> bits);
+            let (now, delay) = (set_at + later, delay >> shift);
             let mut clock = Clock { base_reading: offset, ..Clock::default() };
             clock.set_rate(Some(rate), set_at);
-            let gone_on = clock.read(now + clock.to_virtual_duration(delay)) - clock.read(now);
-            prop_assert!(gone_on >= delay, "{gone_on}");
-            let just_set = clock.read(set_at + clock.to_virtual_duration(delay).saturating_sub(1)) - clock.read(set_at);
-            prop_assert!(delay == 0 || just_set < delay, "it could fire sooner");
+            let elapsed = clock.read(now + clock.to_virtual_duration(delay)) - clock.read(now);
+            prop_assert!(elapsed >= delay, "{elapsed}");
+            let elapsed_just_before = clock.read(set_at + clock.to_virtual_duration(delay).saturating_sub(1)) - clock.read(set_at);
+            prop_assert!(delay == 0 || elapsed_just_before < delay, "it could fire sooner");
         }
     }
 }

@@ -117,6 +117,8 @@ impl TimerState {
     /// Sets the timer. Returns true if it needs a new entry in the queue.
     pub(crate) fn set(&mut self, deadline: Nanos, step: u32) -> bool {
         (self.deadline, self.set_in_step) = (deadline, step);
+        // A later deadline reuses the queued entry. Followers reset the election timer on every
+        // heartbeat, so this saves most timer events.
         let is_earlier = deadline < self.queued_at;
         if is_earlier {
             self.queued_at = deadline;
@@ -136,6 +138,7 @@ impl TimerState {
 
     /// Handles an entry of the timer in the queue, which is due at `now`.
     pub(crate) fn on_queue_event(&mut self, now: Nanos) -> TimerStatus {
+        // This entry was superseded when the timer was set to an earlier deadline.
         if self.queued_at != now {
             return TimerStatus::Stale;
         }
@@ -275,6 +278,7 @@ impl Process {
     /// Draws the next election timeout. The draw is keyed by the term, the role and the number of
     /// timeouts that this node has already drawn in them.
     pub(crate) fn draw_election_timeout(&mut self, term: Term, role: Role, timing: &Timing) -> Nanos {
+        // Restart the count, so that an extra reset in one term does not shift the timeouts of the next.
         if (self.election_draws.term, self.election_draws.role) != (term, role) {
             self.election_draws = ElectionDraws { term, role, count: 0 };
         }
@@ -296,6 +300,7 @@ impl Process {
 
     /// Counts an effect towards a planned crash. Returns true if the process carries it out.
     pub(crate) fn admit_effect(&mut self) -> bool {
+        // A disk error or a halt discards the remaining effects of the step.
         if self.disk_failed || self.halting {
             return false;
         }

@@ -52,6 +52,7 @@ impl StateMachine {
         let last = self.last_request(command.client());
         match last.serial.cmp(&command.serial()) {
             Ordering::Less => self.execute(index, command, operation),
+            // A retry gets the cached result and is not executed again (thesis §6.3).
             Ordering::Equal => last.result,
             Ordering::Greater => 0,
         }
@@ -101,6 +102,7 @@ impl StateMachine {
         *stored = applied.stored;
         let last = AppliedRequest { serial: command.serial(), index, result: applied.result };
         *get_or_grow(&mut self.sessions, command.client()) = last;
+        // The index is not hashed, so no-ops and deduplicated retries leave the hash unchanged.
         self.hash = mix(mix(self.hash, command.word()), applied.result);
         applied.result
     }

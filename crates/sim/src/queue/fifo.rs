@@ -92,23 +92,23 @@ mod tests {
         /// Compares the queue with a plain `VecDeque`.
         #[test]
         fn fifo_matches_vec_deque_under_random_operations(steps in prop::collection::vec(prop::option::of(0_u8..9), 0..60)) {
-            let (mut fifo, mut ring) = (Fifo::default(), VecDeque::new());
+            let (mut fifo, mut model) = (Fifo::default(), VecDeque::new());
             for step in steps {
                 match step {
-                    None => prop_assert_eq!(fifo.pop(), ring.pop_front()),
+                    None => prop_assert_eq!(fifo.pop(), model.pop_front()),
                     Some(0) => {
                         fifo.push_front(0);
-                        ring.push_front(0);
+                        model.push_front(0);
                     }
                     Some(entry) => {
                         fifo.extend(&[entry, entry + 1]);
-                        ring.extend([entry, entry + 1]);
+                        model.extend([entry, entry + 1]);
                     }
                 }
-                prop_assert_eq!((fifo.first(), fifo.len()), (ring.front(), ring.len()));
+                prop_assert_eq!((fifo.first(), fifo.len()), (model.front(), model.len()));
             }
-            prop_assert!(fifo.iter().eq(&ring));
-            prop_assert!(fifo.drain().eq(ring));
+            prop_assert!(fifo.iter().eq(&model));
+            prop_assert!(fifo.drain().eq(model));
         }
     }
 

@@ -54,8 +54,8 @@ pub(crate) struct EventQueue {
     current_slot: u64,
     /// The list heads of the next `SLOTS - 1` slots.
     wheel: Box<[u32; SLOTS]>,
-    /// One bit for each slot, set if the slot has entries. In a busy cluster the next such slot is nearly always in the
-    /// word that time has reached.
+    /// One bit per slot, set if the slot has entries. In a busy cluster, the next occupied slot is
+    /// nearly always in the same word as the current one.
     occupied: [u64; BITMAP_WORDS],
     wheel_nodes: Vec<WheelNode>,
     free_list: u32,
@@ -87,6 +87,7 @@ impl EventQueue {
     pub(crate) fn reset(&mut self) {
         self.current_heap.clear();
         self.overflow.clear();
+        // Skip refilling the wheel if it has not been used since the last reset.
         if !self.wheel_nodes.is_empty() {
             self.wheel_nodes.clear();
             self.wheel.fill(NIL);
@@ -109,6 +110,7 @@ impl EventQueue {
 
     #[inline(always)]
     fn insert(&mut self, entry: Entry) {
+        // Wraps for a slot before the current one, which prefetching may already have passed.
         let ahead = slot_of(entry).wrapping_sub(self.current_slot);
         if (1..SLOTS as u64).contains(&ahead) {
             self.insert_into_wheel(entry, slot_of(entry) as usize % SLOTS);
@@ -134,7 +136,7 @@ impl EventQueue {
         is_due.then(|| self.pop()).flatten().map(|(_, word)| word)
     }
 
-    /// Takes out the first event after `lead`.
+    /// Removes the first event after `prefetched`.
     #[inline(always)]
     fn pop_next(&mut self) -> Option<Entry> {
         if self.current_heap.is_empty() {
@@ -144,9 +146,10 @@ impl EventQueue {
         }
     }
 
-    /// Takes out all events with these words. The others keep their order.
+    /// Removes the events for which `is_cancelled` returns true. The others keep their order.
     pub(crate) fn cancel(&mut self, is_cancelled: impl Fn(u32) -> bool) {
         let remaining: Vec<Entry> = self.entries().filter(|entry| !is_cancelled(*entry as u32)).collect();
+        // Keep the sequence counter, so that later events still sort after the remaining ones.
         let (current_slot, sequence) = (self.current_slot, self.sequence);
         self.reset();
         (self.current_slot, self.sequence) = (current_slot, sequence);
@@ -196,7 +199,7 @@ impl EventQueue {
         }
     }
 
-    /// Advances to the next occupied slot when `front` is empty. Returns that slot's earliest entry.
+    /// Advances to the next occupied slot when `current_heap` is empty. Returns its earliest entry.
     #[inline(always)]
     fn advance(&mut self) -> Option<Entry> {
         let next_slot = self.next_occupied_slot();
@@ -207,7 +210,7 @@ impl EventQueue {
         self.drain_slot(next_slot as usize % SLOTS)
     }
 
-    /// The slow path of `advance`: the next event is in `far`, or the queue is empty.
+    /// The slow path of `advance`: the next event is in `overflow`, or the queue is empty.
     #[inline(never)]
     fn advance_to_overflow(&mut self, next_slot: u64) -> Option<Entry> {
         let Reverse(first) = self.overflow.pop()?;
@@ -219,6 +222,7 @@ impl EventQueue {
             self.current_heap.push(entry);
         }
         self.overflow_slot = self.overflow.peek().map_or(u64::MAX, |Reverse(entry)| slot_of(*entry));
+        // Events scheduled later for the same slot went onto the wheel, and must be merged in.
         if next_slot == self.current_slot {
             let entry = self.drain_slot(next_slot as usize % SLOTS);
             self.current_heap.extend(entry.map(Reverse));
@@ -227,7 +231,7 @@ impl EventQueue {
         self.current_heap.pop().map(|Reverse(entry)| entry)
     }
 
-    /// Takes all entries of a slot off the wheel. Returns the first one due, and moves the others to `front`.
+    /// Empties a slot of the wheel. Returns its earliest entry and moves the others to `current_heap`.
     #[inline]
     fn drain_slot(&mut self, slot: usize) -> Option<Entry> {
         self.occupied[slot / 64] &= !(1 << (slot % 64));
@@ -236,6 +240,7 @@ impl EventQueue {
         let next = std::mem::replace(&mut first.next, self.free_list);
         let entry = first.entry;
         self.free_list = index;
+        // A slot with a single entry needs no sorting, so it bypasses the heap.
         if next == NIL { Some(entry) } else { self.drain_slot_rest(entry, next) }
     }
 
@@ -304,31 +309,31 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-        /// Compares the queue with a plain list that is searched for its smallest event, while time goes on.
+        /// Compares the queue with an unsorted list that is searched for its minimum, as time advances.
         #[test]
         fn wheel_and_overflow_events_pop_in_time_order(
             steps in prop::collection::vec((prop::bool::weighted(0.6), 0_u32..36, any::<u32>()), 0..400),
         ) {
-            let (mut queue, mut list) = (EventQueue::default(), Vec::new());
+            let (mut queue, mut model) = (EventQueue::default(), Vec::new());
             let (mut now, mut word) = (0, 0);
             for (pushes, bits, low) in steps {
                 if pushes {
                     let time = now + (u64::from(low) << 4 >> (36 - bits));
                     word += 1;
                     queue.push(time, word);
-                    list.push((time, word));
+                    model.push((time, word));
                     continue;
                 }
-                let earliest = list.iter().copied().min();
+                let earliest = model.iter().copied().min();
                 prop_assert_eq!(queue.pop(), earliest);
-                list.retain(|event| Some(*event) != earliest);
+                model.retain(|event| Some(*event) != earliest);
                 now = earliest.map_or(now, |(time, _)| time);
             }
-            list.sort_unstable();
+            model.sort_unstable();
             let mut scheduled: Vec<(u64, u32)> = queue.iter().collect();
             scheduled.sort_unstable();
-            prop_assert_eq!(&scheduled, &list);
-            prop_assert_eq!(iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), list);
+            prop_assert_eq!(&scheduled, &model);
+            prop_assert_eq!(iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), model);
         }
     }
 
@@ -337,12 +342,12 @@ mod tests {
 
         #[test]
         fn cancel_removes_events_and_preserves_order_of_the_rest(
-            next_slot in prop::collection::vec(0_u64..1 << 22, 0..60),
-            overflow in prop::collection::vec(0_u64..1 << 34, 0..20),
+            near_times in prop::collection::vec(0_u64..1 << 22, 0..60),
+            far_times in prop::collection::vec(0_u64..1 << 34, 0..20),
             pops in 0_usize..40,
         ) {
             let mut queue = EventQueue::default();
-            for (word, time) in next_slot.iter().chain(&overflow).enumerate() {
+            for (word, time) in near_times.iter().chain(&far_times).enumerate() {
                 queue.push(*time, word as u32);
             }
             (0..pops).for_each(|_| _ = queue.pop());

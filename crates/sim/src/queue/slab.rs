@@ -3,7 +3,7 @@
 use crate::contract_types::contract_violation;
 use std::ops::{Index, IndexMut};
 
-/// A growing table with a list of free slots. It panics if more than `MAX_CACHED_STEPS` slots are needed.
+/// A growable table with a free list. It panics if more than `MAX_SLOTS` slots are needed.
 #[derive(Debug, Default)]
 pub(crate) struct Slab<T, const MAX_SLOTS: u32 = { u32::MAX }> {
     slots: Vec<T>,
@@ -14,6 +14,7 @@ impl<T: Default, const MAX_SLOTS: u32> Slab<T, MAX_SLOTS> {
     /// Frees every slot and keeps their memory.
     pub(crate) fn reset(&mut self) {
         self.free.clear();
+        // Reversed, so that a reused slab hands out slots in the same order as a new one.
         self.free.extend((0..self.slots.len() as u32).rev());
     }
 

@@ -62,6 +62,7 @@ impl ActionLog {
             Some(serial) if serial > command.serial() => return,
             Some(_) | None => ScriptedRequest::from_operation(operation),
         };
+        // Sessions are numbered from 0, scripted clients from 1.
         self.requests.push(action_at(now, Action::Ask(Target::node(node), command.client() + 1, request)));
     }
 
@@ -84,12 +85,15 @@ impl ActionLog {
             term: Some(info.term),
             nth: Some(*nth),
         };
+        // An intercepted message is already covered by its own action, and a scenario cannot select
+        // unnamed kinds or term 0.
         if intercepted || info.kind == Kind::Other || info.term == 0 {
             return;
         }
         let mut add =
             |interference| self.messages.push(action_at(0, Action::Intercept(selector, interference)));
         match outcome {
+            // The action that cut the link reproduces this loss.
             SendOutcome::Cut => {}
             SendOutcome::Lost => add(Interference::Drop),
             SendOutcome::Arrives { delay, duplicate_delay } => {
@@ -106,6 +110,7 @@ impl ActionLog {
     pub(crate) fn end_active_faults(&mut self, now: Nanos) {
         for action in self.acts.iter_mut().filter(|action| !action.standing) {
             let Trigger::At(time) = action.due else { continue };
+            // This fault has already ended by itself.
             if action.lasts.is_some_and(|duration| time.saturating_add(duration) <= now) {
                 continue;
             }

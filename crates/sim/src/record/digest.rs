@@ -18,6 +18,7 @@ impl Digest {
     pub(crate) fn absorb(&mut self, a: u64, b: u64) {
         let mixed = self.0 ^ a.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let product = u128::from(mixed) * u128::from(b ^ 0xa409_3822_299f_31d0);
+        // Adding `mixed` keeps the earlier input even if the product is zero.
         self.0 = (product as u64 ^ (product >> 64) as u64).wrapping_add(mixed.rotate_left(29));
     }
 

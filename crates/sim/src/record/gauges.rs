@@ -60,6 +60,7 @@ impl Gauges {
         match role {
             Role::Follower => {}
             Role::Candidate => {
+                // After a split vote, keep measuring from the first candidacy.
                 self.election_started_at.get_or_insert(now);
             }
             Role::Leader => {
@@ -72,6 +73,7 @@ impl Gauges {
 
     /// Notes that the leader of `term` has crashed.
     pub(crate) fn on_leader_crash(&mut self, term: Term, now: Nanos) {
+        // The crash of a stale leader must not restart the measurement.
         if self.leader_crash.is_none_or(|(_, crashed_term)| term > crashed_term) {
             self.leader_crash = Some((now, term));
         }
@@ -86,6 +88,7 @@ impl Gauges {
         now: Nanos,
         live: impl FnOnce() -> u64,
     ) {
+        // Only AppendEntries counts as hearing from a leader.
         if info.kind != Kind::AppendEntries {
             return;
         }
@@ -104,6 +107,7 @@ impl Gauges {
     /// Records that `nodes`, which include the leader of `term`, know that leader.
     fn mark_informed(&mut self, term: Term, nodes: u64, now: Nanos, live: impl FnOnce() -> u64) {
         let Some(failover) = self.failover.as_mut().filter(|failover| term >= failover.term) else { return };
+        // The new leader was itself replaced, so every node must hear from its successor.
         if term > failover.term {
             (failover.term, failover.informed_nodes) = (term, 0);
         }
@@ -125,6 +129,7 @@ impl Gauges {
     pub(crate) fn on_response(&mut self, invoked_at: Nanos, pending: u32, now: Nanos) {
         self.add(Measure::CommitLatency, now - invoked_at);
         self.record_unavailability(now);
+        // Any response shows that the cluster is available, so the wait of the others starts again.
         self.waiting_since = (pending > 0).then_some(now);
     }
 

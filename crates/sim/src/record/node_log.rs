@@ -56,6 +56,7 @@ impl NodeLog {
         for text in text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(sanitize) {
             self.bytes += text.len() + LINE_OVERHEAD;
             self.lines.push_back(LogLine { at, record, text });
+            // A step over its limit loses its own oldest line, not those of other steps.
             if let Some(oldest) = self.lines.len().checked_sub(MAX_STEP_LINES + 1)
                 && self.lines[oldest].at.step == at.step
             {
@@ -76,7 +77,7 @@ impl NodeLog {
     }
 }
 
-/// Cuts a line to its max length and replaces the characters that could control a terminal.
+/// Truncates a line to the maximum length and replaces terminal control characters.
 fn sanitize(line: &str) -> String {
     let mut chars = line.chars().map(|c| match c {
         '\t' => ' ',

@@ -104,9 +104,9 @@ pub enum RecordKind {
     Asked,
     /// Client `a` sent its request `b` to the node again.
     AskedAgain,
-    /// Request `b` of client `a` was lost on its way to the node.
+    /// Request `b` of client `a` was lost in flight to the node.
     RequestLost,
-    /// The answer to request `b` of client `a` was lost on its way from the node.
+    /// The response to request `b` of client `a` was lost in flight from the node.
     AnswerLost,
     /// Client `a` received the answer to its request `b` from the node.
     Answered,
@@ -224,11 +224,11 @@ impl Trace {
     }
 
     /// Changes the retention and returns the previous one. `Keep::Nothing` also clears the records.
-    pub(crate) fn set_retention(&mut self, set_retention: Keep) -> Keep {
-        if set_retention == Keep::Nothing {
+    pub(crate) fn set_retention(&mut self, retention: Keep) -> Keep {
+        if retention == Keep::Nothing {
             self.records.clear();
         }
-        std::mem::replace(&mut self.retention, set_retention)
+        std::mem::replace(&mut self.retention, retention)
     }
 
     /// Returns true if records are kept.

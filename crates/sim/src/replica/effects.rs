@@ -103,6 +103,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// Writes nothing to disk: persist the handle with [`Effects::write_snapshot`] and a sync.
     pub fn capture(&mut self) -> StateName {
+        // The handle is needed now, even if the capture itself is deferred or never happens.
         let handle = self.environment.states.new_handle();
         match self.effect_timing() {
             EffectTiming::Now => self.environment.capture(self.node, handle),
@@ -231,6 +232,7 @@ impl<'w, R: Replica> Effects<'w, R> {
                 }
             }
             EffectTiming::Later => {
+                // Store the payload now, because the replica may change before the sync finishes.
                 let slot = self.environment.create_envelope(self.node, to, info);
                 self.payloads.store(SentSlots { slot, duplicate: None }, write);
                 self.defer(DeferredEffect::Send(slot));
@@ -307,6 +309,7 @@ impl<'w, R: Replica> Effects<'w, R> {
         if self.environment.processes[self.node.slot()].runs_effects_immediately() {
             return self.environment.apply(self.node, commands);
         }
+        // A pending sync or crash applies to each effect separately, so apply the entries one by one.
         commands.for_each(|(index, command)| self.apply(index, command));
     }
 
@@ -361,6 +364,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Reads the node's local clock, in nanoseconds. Clocks are not synchronized between nodes.
     #[must_use]
     pub fn clock(&self) -> Nanos {
+        // Tells `explore` that this system depends on time.
         self.environment.clock_read.store(true, Ordering::Relaxed);
         self.environment.processes[self.node.slot()].clock.read(self.environment.now)
     }
@@ -407,6 +411,7 @@ impl<'w, R: Replica> Effects<'w, R> {
         if process.runs_effects_immediately() {
             EffectTiming::Now
         } else if process.blocked {
+            // A deferred effect counts toward a planned crash only when it is executed.
             EffectTiming::Later
         } else if process.admit_effect() {
             EffectTiming::Now

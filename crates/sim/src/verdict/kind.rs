@@ -18,7 +18,8 @@ const COMMITTED_AT_LEAST: &str = "committed at least ";
 const QUANTIFIERS: [Quantifier; 4] =
     [Quantifier::Finally, Quantifier::Sometimes, Quantifier::Never, Quantifier::BeforeRecovery];
 
-/// What an expectation is about. Parameters keep the text that they have in the key, and `ProgressDisplay` writes the key.
+/// What an expectation is about. Parameters keep the text that they have in the key, and the
+/// [`fmt::Display`] implementation writes the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectationKind<'a> {
     /// The property with this name is violated.

@@ -9,6 +9,7 @@ impl<S: System> World<S> {
     /// Logs an action that is applied to nodes now.
     pub(crate) fn log_action(&mut self, action: Action, duration: Option<Nanos>) {
         let now = self.environment.now;
+        // Skip actions that had no effect: those without target nodes, and timeouts that cannot be forced.
         if let Some(action_log) = &mut self.environment.action_log
             && action.target() != Some(Target::Nodes(0))
             && (!matches!(action, Action::Timeout(_)) || self.systems.can_force_timeouts())
@@ -33,6 +34,7 @@ impl<S: System> World<S> {
         if let Some(action_log) = &mut self.environment.action_log {
             action_log.end_active_faults(now);
         }
+        // Log only real changes: crashes of running nodes and restarts of stopped ones.
         let stopped = self.node_set(|node| !self.environment.processes[node.slot()].up);
         self.log_action(Action::Crash(Target::Nodes(crashing & !stopped)), None);
         self.log_action(Action::Restart(Target::Nodes(restarting & stopped)), None);

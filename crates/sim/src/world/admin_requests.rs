@@ -52,6 +52,7 @@ impl<S: System> World<S> {
             AdminRequest::Members(change) => {
                 let change =
                     change.map_targets(|target| self.select_nodes(target, key).map(Target::Nodes))?;
+                // A change addressed to the leader is retried across elections. Other targets get one attempt.
                 let change_id = match recipient == Target::Leader {
                     true => self.add_pending_change(change, None)?,
                     false => self.add_change(change, false),
@@ -60,6 +61,7 @@ impl<S: System> World<S> {
             }
             AdminRequest::ReplaceDisk => self.replace_disks(nodes)?,
             AdminRequest::SwapDisk => self.for_each_node(nodes, |world, node| {
+                // Wiping a node whose vote may still count would break even a correct Raft.
                 if world.wipe_obstacle(node).is_none() {
                     world.install_disk(node);
                 }
@@ -83,8 +85,10 @@ impl<S: System> World<S> {
             let chosen = draw_nodes(targets & !node.bit(), 1, key.subkey(u64::from(node.0)));
             if chosen != 0 && world.environment.processes[node.slot()].up {
                 let target = NodeId(chosen.trailing_zeros() as u8);
+                // Attribute earlier responses first, so that they are not mistaken for responses to this request.
                 world.record_admin_responses();
                 world.requests.add_transfer(node, target, world.environment.now);
+                // Only a transfer from a leader to a live voter could succeed, so only that one is probed later.
                 if let Some(term) = world.term_led_by(node)
                     && chosen & world.live_nodes() & world.membership.committed.members().voters != 0
                 {
@@ -113,6 +117,7 @@ impl<S: System> World<S> {
     /// Records a requested change, and returns its number.
     fn add_change(&mut self, change: MembershipChange, is_retried: bool) -> u32 {
         let committed = self.membership.committed.members();
+        // A change that is already in effect needs no new configuration entry.
         let completed = change.apply_to(committed) == committed;
         self.requests.changes.push(ChangeRequest {
             change,
@@ -204,6 +209,7 @@ impl<S: System> World<S> {
             self.environment.observations[member.slot()].last_applied < committed.members_index()
                 || includes(self.membership_at(*member))
         };
+        // Until its removal is committed, the node may be part of a quorum.
         if includes(committed.members()) {
             Some(ReplacementStage::Removing)
         } else if let Some(member) = nodes_in_mask(committed.members().all_nodes()).find(lags) {
@@ -211,6 +217,7 @@ impl<S: System> World<S> {
         } else if self.wipe_revives_old_quorum(node) {
             Some(ReplacementStage::AwaitingOldQuorum)
         } else {
+            // A leader would credit a late acknowledgement from the old disk to the empty one.
             self.view()
                 .flights()
                 .iter()
@@ -224,6 +231,7 @@ impl<S: System> World<S> {
         let node = self.requests.replacements[position].node;
         let Some(stage) = self.wipe_obstacle(node) else { return true };
         self.requests.replacements[position].stage = stage;
+        // Stop the node, or it could keep sending and its messages would never drain.
         if stage == ReplacementStage::Draining && self.environment.processes[node.slot()].up {
             self.log_action(Action::Crash(Target::node(node)), None);
             self.crash(node);
@@ -249,6 +257,7 @@ impl<S: System> World<S> {
         let Replacement { node, rejoin, .. } = self.requests.replacements[position];
         self.install_disk(node);
         self.requests.replacements[position].stage = ReplacementStage::Rejoining;
+        // A node that was not a member has no role to regain, so it may be complete already.
         self.requests.on_config_committed(self.membership.committed.members());
         if !self.requests.replacements[position].completed {
             self.request_from_leader(rejoin, None);
@@ -260,6 +269,7 @@ impl<S: System> World<S> {
         if change.apply_to(self.current_members()).voters == 0 {
             return None;
         }
+        // A report from before this request must not complete it, so it is used once and cleared.
         let committed = self.environment.committed_membership.take();
         self.membership
             .pending_changes
@@ -298,6 +308,7 @@ impl<S: System> World<S> {
             Some(position) => self.recovery.is_none() && self.prepare_swap(position),
             None => pending.is_done(self.environment.committed_membership),
         };
+        // The administrator stops when recovery begins. A probe retries unfinished changes later.
         if is_done || self.recovery.is_some() {
             self.membership.pending_changes.remove(index);
             if let Some(position) = pending.replacement.filter(|_| self.recovery.is_none()) {

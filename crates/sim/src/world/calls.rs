@@ -15,6 +15,7 @@ impl<S: System> World<S> {
         handler: impl FnOnce(&mut S::Replica, &mut Effects<'_, S::Replica>),
     ) {
         let Some(replica) = self.replicas[node.slot()].as_mut() else { return };
+        // While this is set, a panic is attributed to the node instead of the simulator.
         self.in_system = true;
         handler(replica, &mut Effects::new(&mut self.environment, &mut self.payloads, node));
         self.in_system = false;

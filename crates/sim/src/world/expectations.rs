@@ -32,6 +32,7 @@ impl<S: System> World<S> {
             conditions.map(|expectation| (expectation.index, self.condition_result(expectation))).collect();
         let others = self.plan.expect.iter().enumerate();
         indexed.extend(others.filter_map(|(index, expect)| Some((index, self.evaluate_metric(expect)?))));
+        // Restore the scenario's order, which evaluating the two groups separately has lost.
         indexed.sort_by_key(|(index, _)| *index);
         let mut results: Vec<ExpectationResult> = indexed.into_iter().map(|(_, result)| result).collect();
         results.extend(self.skip_reason().map(|reason| ExpectationResult {
@@ -48,6 +49,7 @@ impl<S: System> World<S> {
             return results;
         }
         let unexecuted = self.timeline.describe_unexecuted(&self.plan);
+        // A run that was cut off at a limit is reported for that, not for its remaining actions.
         if has_ended && !unexecuted.is_empty() {
             results.push(unmet_builtin(ExpectationKind::TimelineRuns, unexecuted.join("; ")));
         }
@@ -73,7 +75,7 @@ impl<S: System> World<S> {
     /// Every violated property, most severe first: safety, then liveness, then protocol invariants.
     fn violated_properties(&self) -> Vec<Property> {
         let invariants =
-            self.environment.checks.findings().early().iter().map(|invariants| invariants.finding.property);
+            self.environment.checks.findings().early().iter().map(|violation| violation.finding.property);
         let stalled = self.stall_finding().map(|stalled| stalled.property);
         self.violated_property().into_iter().chain(stalled).chain(invariants).collect()
     }
@@ -104,6 +106,7 @@ impl<S: System> World<S> {
                 run_result(passed, ExpectationKind::LeaderWithin(&format_duration(*limit)), measured)
             }
             Expect::CommittedAtLeast(min) => {
+                // Commands issued during recovery, such as probe writes, do not count toward the scenario's goal.
                 let commits = counters.commits.saturating_sub(self.commits_during_recovery());
                 run_result(
                     commits >= *min,
@@ -132,10 +135,12 @@ impl<S: System> World<S> {
     pub(crate) fn condition_result(&self, expected: &WatchedExpectation) -> ExpectationResult {
         let before = expected.before_recovery.as_ref();
         let frozen = before.filter(|_| expected.quantifier == Quantifier::BeforeRecovery);
+        // Prefer results taken earlier, because recovery and probes have changed the cluster since.
         if let Some(measured) = frozen.or(self.probes.result_before_probes(expected.index)) {
             return measured.clone();
         }
         let mut result = self.evaluate(expected);
+        // If only the recovery check made the condition false, the scenario is probably at fault.
         if let Some(recovery) =
             self.recovery.filter(|_| !result.held && before.is_some_and(|before| before.held))
         {
@@ -168,6 +173,7 @@ impl<S: System> World<S> {
         } else {
             (false, format!("no: {}", condition.describe_values(&self.view()).join(", ")))
         };
+        // In a randomized scenario, `sometimes` has to hold for one seed only, so the campaign decides.
         let over_seeds = self.plan.free && *quantifier == Quantifier::Sometimes;
         let key = ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string();
         ExpectationResult { what: key, measured, held: passed, over_seeds }

@@ -50,12 +50,14 @@ impl<S: System> World<S> {
         let stall = self.stall_finding().filter(|_| !exemptions.waives(Property::Progress));
         let is_cut_short = findings.outcome().is_some() || stall.is_some();
         let stalled = stall.filter(|_| {
+            // `any` would stop at the first new cause, but all of them must be recorded.
             self.causes_of_stall(exemptions).into_iter().map(&mut is_new).fold(false, BitOr::bitor)
         });
         let mut expectations = self.evaluate_expectations(has_ended);
         expectations.retain(|result| result.kind() != ExpectationKind::Recovery || stalled.is_some());
         for result in expectations.iter_mut().filter(|result| !result.over_seeds) {
             if let ExpectationKind::Violation(property) = result.kind() {
+                // A waived property is not checked, so an expected violation of it cannot be confirmed.
                 if property
                     .parse()
                     .is_ok_and(|property| exemptions.waives(property) && !S::waives().contains(&property))
@@ -72,6 +74,7 @@ impl<S: System> World<S> {
                 result.measured += if result.held { " (known failure)" } else { "" };
             }
         }
+        // An expected violation is not a failure, and must not enter the list of known failures.
         if expects_violation(&self.plan) {
             causes.clear();
         }
@@ -85,8 +88,8 @@ impl<S: System> World<S> {
             Vec::from_iter(self.stall_causes().iter().map(|text| Cause::new(Property::Progress, text)));
         let symptoms = self.stall_symptoms().into_iter().map(|symptom| self.scenario_cause(symptom));
         let listed = symptoms.into_iter().find(|symptom| exemptions.is_listed(symptom));
-        // An entry in the form of earlier releases stands in for every cause that has no entry of its own. While the
-        // list is recorded, the run has both, so that the old entry can be replaced.
+        // A known failure in the legacy symptom format covers every cause that is not listed itself.
+        // While the list is being recorded, both are reported, so that the legacy entry can be replaced.
         if let Some(symptom) = listed
             .filter(|_| exemptions.accepts_all() || !causes.iter().all(|cause| exemptions.is_listed(cause)))
         {
@@ -104,6 +107,7 @@ impl<S: System> World<S> {
 
 fn panic_cause(panic: &Finding) -> Cause {
     let text = panic.facts.first().map_or("", |fact| &fact.text);
+    // Drop the node's name, so that the same panic on different nodes has the same cause.
     let message = text.split_once(' ').map_or(text, |(_node, message)| message);
     // The second line is the innermost frame of a traceback. Quoted protocol lines differ from run to run.
     let lines = message.lines().enumerate().filter(|(i, line)| *i == 0 || !line.contains("{\""));

@@ -45,6 +45,7 @@ fn interpret_search(outcome: HistoryVerdict, history: &History) -> Result<Expect
             let operations: Vec<_> = history.operations().collect();
             let evidence_at = |index: &usize| operation_evidence(&operations[*index]);
             let mut evidence: Vec<Evidence> = before.iter().chain(&stuck).map(evidence_at).collect();
+            // The search returns operations in its own order. Reports list them chronologically.
             evidence.sort_by_key(|item| item.at.step);
             let at = evidence.last().expect("an illegal history has an answer that does not fit").at;
             evidence.push(Evidence::new(at, Statement::NoOrder { key, value: stored }));

@@ -40,6 +40,7 @@ impl MembershipTracker {
     /// Records the configuration that a node reports.
     #[inline]
     pub(crate) fn record_reported(&mut self, node: NodeId, members: Option<Membership>) {
+        // An empty configuration means that the node has not learned one yet.
         if let Some(members) = members.filter(|members| members.voters != 0) {
             self.reported[node.slot()] = members;
         }

@@ -92,6 +92,7 @@ impl<S: System> World<S> {
         let (mut environment, payloads) =
             allocations.unwrap_or_else(|| (Environment::new(), Payloads::default()));
         environment.reset(&plan);
+        // All nodes declare the same sizes, which `Systems::configure` has verified.
         let sizes = systems.for_node(NodeId(0)).quorum_sizes();
         environment.checks.use_quorum_sizes(&sizes);
         let mut replicas = Vec::new();
@@ -116,6 +117,7 @@ impl<S: System> World<S> {
             step_digests: None,
             observer: None,
             stop_requested: false,
+            // Stripped last, because the fields above read the annotations.
             plan: plan.without_annotations(),
             environment,
             payloads,
@@ -157,6 +159,7 @@ impl<S: System> World<S> {
     }
 
     fn deliver(&mut self, slot: u32) {
+        // A clog also holds messages that were already in flight when it began.
         if self.environment.interceptor.has_no_clogs() || !self.environment.hold_if_clogged(slot) {
             self.deliver_now(slot);
         }
@@ -167,9 +170,11 @@ impl<S: System> World<S> {
     pub(crate) fn deliver_now(&mut self, slot: u32) {
         let environment = &mut self.environment;
         let Envelope { from, to, is_duplicate, sequence, .. } = environment.messages[slot];
+        // Checked again on arrival, because a cut or a crash may have happened in flight.
         if environment.is_severed(slot) || !environment.processes[to.slot()].up {
             return environment.drop_undeliverable(slot);
         }
+        // A message that is ahead of its predecessors has been requeued or held behind them.
         if environment.connections.are_enabled() && !environment.arrives_in_order(slot) {
             return;
         }
@@ -182,12 +187,13 @@ impl<S: System> World<S> {
         self.receive(to, Input::Message(slot));
     }
 
-    fn on_timer(&mut self, node: NodeId, on_timer: TimerId) {
+    fn on_timer(&mut self, node: NodeId, timer: TimerId) {
         let now = self.environment.now;
-        match self.environment.processes[node.slot()].timer(on_timer).on_queue_event(now) {
-            TimerStatus::Expired => self.receive(node, Input::Timer(on_timer, now)),
+        match self.environment.processes[node.slot()].timer(timer).on_queue_event(now) {
+            TimerStatus::Expired => self.receive(node, Input::Timer(timer, now)),
             TimerStatus::Postponed(time) => {
-                self.environment.queue.push(time, ScheduledEvent::Timer(node, on_timer).pack())
+                // Resetting a timer to a later time queues no event, so requeue it now.
+                self.environment.queue.push(time, ScheduledEvent::Timer(node, timer).pack())
             }
             TimerStatus::Stale => {}
         }
@@ -201,17 +207,20 @@ impl<S: System> World<S> {
         {
             return;
         }
+        // The completion is replayed when the stall ends.
         if process.disk.stalled {
             process.disk.stalled_syncs += 1;
             return;
         }
         let Some(synced) = process.disk.finish_sync() else { return };
+        // The disk began to fail while the sync was running, so its records do not become durable.
         if process.disk.condition == DiskCondition::Failing {
             return self.deliver_disk_failure(node);
         }
         let detail = Detail { a: synced.records as u64, cause: synced.step, ..Detail::default() };
         self.environment.record(node, RecordKind::Synced, detail);
         self.environment.make_durable(node, synced.records);
+        // An asynchronous sync completes as a new event. A blocking one resumes its step.
         match synced.token {
             Some(token) => self.receive(node, Input::Durable(token, synced.step)),
             None => self.unblock(node),
@@ -223,6 +232,7 @@ impl<S: System> World<S> {
         if let Some(operation) = environment.clients.tick(client, environment.now) {
             environment.invoke(&operation);
             environment.send_request(operation.request);
+            // Only open-loop clients. A closed-loop client is scheduled when its operation ends.
             if let Some(delay) = operation.next_delay {
                 environment.schedule(delay, ScheduledEvent::ClientTick(client));
             }
@@ -242,6 +252,7 @@ impl<S: System> World<S> {
     fn on_request(&mut self, slot: u32) {
         let request = self.environment.requests[slot].take();
         self.environment.requests.release(slot);
+        // A request to a crashed node is lost without notice. The client's timeout retries it.
         if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].up) {
             self.log_request(request.to, request.command);
             if self.recovery.is_some() {
@@ -259,6 +270,7 @@ impl<S: System> World<S> {
             self.step(node, input);
             self.drain_inbox(node);
         } else if process.up {
+            // A paused or blocked process keeps its events. A crashed one loses them.
             process.inbox.push(input);
         }
     }
@@ -273,6 +285,7 @@ impl<S: System> World<S> {
 
     #[inline(never)]
     fn drain_inbox_slow(&mut self, node: NodeId) {
+        // Checked before every event, because any step may block, halt or crash the process.
         while self.environment.processes[node.slot()].is_ready() {
             let Some(input) = self.environment.processes[node.slot()].inbox.pop() else { return };
             self.step(node, input);
@@ -282,6 +295,7 @@ impl<S: System> World<S> {
     /// Executes a step's deferred effects after its blocking sync has finished.
     pub(crate) fn unblock(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
+        // A paused process executes no effects, so the step continues when it is resumed.
         if process.paused {
             process.sync_done_while_paused = true;
             return;
@@ -291,6 +305,7 @@ impl<S: System> World<S> {
         self.current_node = node;
         loop {
             let process = &mut self.environment.processes[node.slot()];
+            // A deferred effect was another blocking sync. The rest of the step waits for that one.
             if process.blocked {
                 return;
             }
@@ -299,6 +314,7 @@ impl<S: System> World<S> {
                 // A panic in the disk here means that the system requested an invalid effect.
                 self.in_system = true;
                 if let Some(sent) = self.environment.execute_effect(node, effect) {
+                    // The payload was stored when the send was deferred, but its duplicate is decided only now.
                     self.payloads.store_duplicate(sent);
                     if self.environment.contents.is_enabled() {
                         let message = self.payloads.get(sent.slot);
@@ -307,6 +323,7 @@ impl<S: System> World<S> {
                 }
                 self.in_system = false;
             } else if let crate::node::process::DeferredEffect::Send(slot) = effect {
+                // The message is never sent, so free the slot that was reserved for it.
                 self.environment.messages.release(slot);
             }
         }
@@ -316,6 +333,7 @@ impl<S: System> World<S> {
 
     /// Runs one step: one replica handles one event.
     fn step(&mut self, node: NodeId, input: Input) {
+        // The timer may have been reset or cancelled while this event waited in the inbox.
         if let Input::Timer(timer, due) = input
             && !self.environment.expire_timer(node, timer, due)
         {
@@ -340,6 +358,7 @@ impl<S: System> World<S> {
                 if self.step_down.is_tracking(at.node) {
                     self.step_down.on_message(at, from, environment.messages[slot].info.term);
                 }
+                // Taken out of its slot, because the replica may send messages while it reads this one.
                 borrowed_message = payloads.take(slot).map(|message| (slot, message));
                 let Some((_, message)) = &borrowed_message else { return };
                 if environment.contents.is_enabled() {
@@ -370,6 +389,7 @@ impl<S: System> World<S> {
             Input::Request(Request { command, read_only, .. }) => {
                 environment.record_request(at, command);
                 let observation = &environment.observations[at.node.slot()];
+                // The recovery phase probes nodes that left their last read unanswered.
                 if read_only {
                     environment.clients.reads.record_received(at.node, command, observation);
                 }
@@ -387,9 +407,11 @@ impl<S: System> World<S> {
                 Event::DiskFailed
             }
         };
+        // While this is set, a panic is attributed to the node instead of the simulator.
         self.in_system = true;
         replica.handle(event, &mut Effects::new(environment, payloads, at.node));
         self.in_system = false;
+        // Released only now, so that no message sent in this step could reuse the slot.
         if let Some((slot, message)) = borrowed_message {
             payloads.put_back(slot, message);
             environment.messages.release(slot);
@@ -403,6 +425,7 @@ impl<S: System> World<S> {
             |environment: &Environment| environment.messages.in_use() + environment.responses.in_use();
         let before = in_flight(&self.environment);
         self.call_replica(node, |replica, effects| replica.handle(request, effects));
+        // A node that forwards or rejects requests is expected to respond to reads as well.
         if in_flight(&self.environment) > before {
             self.environment.clients.reads.mark_responsive(node);
         }
@@ -420,6 +443,8 @@ impl<S: System> World<S> {
 
     #[inline(never)]
     fn finish_interrupted_step(&mut self, node: NodeId) {
+        // Effects may reach other nodes before the step ends, so the checker must learn now which
+        // configurations the node has adopted.
         if let Some(replica) = self.replicas[node.slot()].as_ref().filter(|_| self.environment.checks_enabled)
         {
             self.environment.checks.on_suspend(self.environment.at(node), replica);
@@ -437,8 +462,10 @@ impl<S: System> World<S> {
             // A failure while handling a failure is not reported again, which would loop forever.
             self.deliver_disk_failure(node);
         } else if !process.blocked {
+            // Nothing is left to wait for, so the step ends normally.
             self.observe(node);
         } else if self.step_down.is_tracking(node) {
+            // Time blocked on the disk does not count toward the leader's step-down timeout.
             self.step_down.on_block(node, self.environment.now);
         }
     }
@@ -453,6 +480,7 @@ impl<S: System> World<S> {
         let at = At { time: environment.now, step: process.step, node };
         process.disk_failed = false;
         let starting = std::mem::take(&mut process.starting);
+        // Armed only now, because the random timeout is keyed by the term and role after the step.
         if process.election_timer_requested {
             environment.arm_election_timer(node, &observation);
         }
@@ -462,7 +490,9 @@ impl<S: System> World<S> {
                 false => environment.checks.stepped(at, replica),
             }
         }
+        // Resets the replica's change tracking, so it must come after the checker has read the changes.
         replica.seen();
+        // Without membership changes, there is no need to scan committed entries for configurations.
         if self.membership.initial_members.is_some() {
             self.membership.record_reported(node, replica.membership());
             if self.membership.committed.advance(replica, &observation, &environment.processes) {
@@ -470,6 +500,7 @@ impl<S: System> World<S> {
             }
         }
         let role_or_term_changed = environment.record_observation(node, &observation);
+        // Most steps change neither role nor term, and skip this block after a single branch.
         if role_or_term_changed | self.step_down.is_tracking(node) {
             if role_or_term_changed && observation.role == Role::Leader {
                 self.requests.on_leader_elected(node);

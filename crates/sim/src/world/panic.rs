@@ -92,6 +92,7 @@ impl<S: System> World<S> {
     pub(crate) fn panic_finding(&mut self, panic: Box<dyn Any + Send>) -> Finding {
         // The text is made first, because reading the replicas may cause another panic.
         let description = match (panic.downcast_ref::<Blame>(), panic.downcast_ref::<String>()) {
+            // The source location of these two would point at the adapter or the simulator, so omit it.
             (Some(Blame(reason)), _) => format!(": {reason}"),
             (_, Some(message)) if message.starts_with(CONTRACT_VIOLATION_PREFIX) => format!(" {message}"),
             _ => format!(" panicked{}", describe_panic(panic.as_ref())),
@@ -110,6 +111,7 @@ impl<S: System> World<S> {
             return Some(self.current_node);
         }
         let current = self.current_node;
+        // The node of the current step is the most likely cause, so it is tried first.
         [current].into_iter().chain(self.nodes()).find(|&node| self.panics_when_observed(node))
     }
 
@@ -122,6 +124,7 @@ impl<S: System> World<S> {
 
 fn observe_everything<R: Replica>(replica: &mut R, nodes: u8) {
     let (last, (snapshot_index, _)) = (replica.look().last_index, replica.snapshot());
+    // Limited, because a buggy replica may report an arbitrarily large last index.
     let entries = (snapshot_index.saturating_add(1)..=last).rev().take(MAX_REREAD_ENTRIES);
     entries.for_each(|index| _ = replica.entry(index));
     (0..nodes).for_each(|peer| _ = replica.progress(NodeId(peer)));

@@ -108,6 +108,7 @@ impl AdminRequestLog {
     pub(crate) fn await_response(&mut self, node: NodeId, change_id: usize) {
         let request = &mut self.changes[change_id];
         if request.is_retried && request.term.is_some() {
+            // A refusal from this node now answers the retry, so no first attempt may be charged with it.
             self.changes.iter_mut().for_each(|request| request.awaiting_nodes &= !node.bit());
         } else {
             request.awaiting_nodes |= node.bit();
@@ -149,6 +150,7 @@ impl AdminRequestLog {
     /// Notes that `node` has become leader.
     #[cold]
     pub(crate) fn on_leader_elected(&mut self, node: NodeId) {
+        // Only the first election after a transfer request can be its result.
         for transfer in
             self.transfers[self.decided_transfers..].iter_mut().filter(|request| request.to == node)
         {
@@ -169,6 +171,7 @@ impl AdminRequestLog {
         for request in &mut self.changes[self.completed_changes..] {
             request.completed |= request.change.apply_to(members) == members;
         }
+        // Skip the completed prefix next time, so that long runs do not rescan every change.
         self.completed_changes +=
             self.changes[self.completed_changes..].iter().take_while(|request| request.completed).count();
         for replacement in self
@@ -184,6 +187,7 @@ impl AdminRequestLog {
     /// and they were either retried or the last request.
     pub(crate) fn unfinished_changes(&self, since: Term) -> impl Iterator<Item = &ChangeRequest> {
         self.changes.iter().rev().enumerate().filter_map(move |(age, request)| {
+            // A one-off request may have been superseded by a later one, so only the last counts.
             let is_open = !request.completed && (request.is_retried || age == 0);
             (is_open && request.term >= Some(since) && !self.are_changes_probed).then_some(request)
         })

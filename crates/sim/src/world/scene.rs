@@ -220,6 +220,7 @@ impl<S: System> World<S> {
     /// Passes the current cluster state to the observer, if there is one.
     #[cold]
     pub(crate) fn notify_observer(&mut self) {
+        // Taken out, because the view borrows the whole simulator.
         let Some(mut observer) = self.observer.take() else { return };
         self.stop_requested = observer.sees(&self.view()).is_break();
         self.observer = Some(observer);
@@ -257,9 +258,11 @@ impl<R: Replica> ClusterState for View<'_, R> {
     fn entry(&self, node: NodeId, index: Index) -> Option<Entry> {
         let replica = self.replicas[node.slot()].as_ref()?;
         let snapshot_index = replica.snapshot().0;
+        // The replica has compacted this entry, but the checker may remember it.
         if index <= snapshot_index {
             return self.environment.checks.entry_in_memory(node, index);
         }
+        // A buggy replica may report a last index beyond its log, and panic when that is read.
         (index <= self.max_trusted_index(node, snapshot_index).min(replica.look().last_index))
             .then(|| replica.entry(index))
     }
@@ -309,6 +312,7 @@ impl<R: Replica> ClusterState for View<'_, R> {
 
     fn snapshot_metadata(&self, node: NodeId) -> &[u8] {
         let snapshot = self.environment.processes[node.slot()].disk.snapshot();
+        // Without a snapshot, the handle is a default that may name another node's capture.
         if snapshot.last_index == 0 { &[] } else { self.environment.states.attached(snapshot.state) }
     }
 
@@ -384,6 +388,7 @@ fn process_state(environment: &Environment, node: NodeId) -> ProcessState {
 }
 
 fn disk_state(disk: &Disk) -> DiskState {
+    // A disk can have several faults at once. Report the most severe one.
     match (disk.damaged, disk.stalled, disk.condition) {
         (true, _, _) => DiskState::Damaged,
         (_, true, _) => DiskState::Stalled,

@@ -37,9 +37,11 @@ impl<S: System> World<S> {
     fn preload_disks(&mut self) {
         for node in self.nodes() {
             let applies_to_node = |stored: &&InitialState| stored.nodes & node.bit() != 0;
+            // If several initial states name the node, the last one wins.
             let Some(stored) = self.plan.stored.iter().rfind(applies_to_node) else { continue };
             let at = self.environment.at(node);
             let entries = self.environment.processes[node.slot()].disk.preload(stored.term, &stored.log);
+            // The checker must know that this state is durable, although no step wrote it.
             if self.environment.checks_enabled {
                 let suffix = (!entries.is_empty()).then_some((1, entries));
                 self.environment.checks.durable(at, Some((stored.term, None)), suffix);
@@ -50,16 +52,19 @@ impl<S: System> World<S> {
     /// Starts or restarts a node from what its disk holds.
     pub(crate) fn start_node(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
+        // A node that ran with corrupt records could forget a vote or an acknowledged entry.
         if process.disk.damaged {
             process.up = false;
             return self.environment.record(node, RecordKind::DidNotStart, Detail::default());
         }
         (process.up, process.starting) = (true, true);
         process.incarnation += 1;
+        // New draws per incarnation, so that extra syncs before a crash do not shift those after it.
         process.disk.begin_incarnation(process.incarnation);
         let min_timeout = process.clock.to_virtual_duration(self.plan.timing.election_timeout_min);
         self.environment.checks.set_min_election_timeout(node, min_timeout);
         let process = &mut self.environment.processes[node.slot()];
+        // The log is moved out, because the node reads it while its effects borrow the disk.
         let (log, torn) = (process.disk.take_log(), process.disk.take_torn());
         let start_state = StartState {
             node,
@@ -89,6 +94,7 @@ impl<S: System> World<S> {
         self.in_system = false;
         self.environment.changed_aspects = Aspects::ALL;
         self.environment.processes[node.slot()].disk.put_log_back(log);
+        // A system with CheckQuorum may ignore candidates while it hears from a leader (thesis §4.2.3).
         if replica.leads_unheard().is_some() {
             let has_leases = self.systems.for_node(node).abilities().contains(&Ability::Leases);
             self.environment.checks.enable_leader_stickiness(node, has_leases);

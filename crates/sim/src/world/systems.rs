@@ -41,11 +41,13 @@ impl<S: System> Systems<S> {
         let positions = (0..nodes).map(&mut position).collect();
         let distinct: Vec<S> =
             configs.iter().map(|config| configure_system(config)).collect::<Result<_, _>>()?;
+        // The checkers use one set of quorum sizes for the whole cluster.
         if distinct.iter().any(|system| system.quorum_sizes() != distinct[0].quorum_sizes()) {
             let reason =
                 "the nodes declare different quorum sizes; give all of them the options that set these";
             return Err(Unsupported(reason.to_owned()));
         }
+        // One capable node is enough, so that a scenario can mix nodes with and without a feature.
         let lacks = |ability| !distinct.iter().any(|system| system.abilities().contains(&ability));
         if let Some((ability, required_by)) = required_abilities(plan).find(|(ability, _)| lacks(*ability)) {
             let feature = match ability {
@@ -60,9 +62,11 @@ impl<S: System> Systems<S> {
             )));
         }
         let systems = Self { distinct, positions };
+        // A scripted schedule depends on its timeouts. A randomized one is still useful without them.
         if !systems.can_force_timeouts()
             && plan.chaos.is_empty()
-            && let Some(timeout) = timeline_actions(plan).find(|one| matches!(one.action, Action::Timeout(_)))
+            && let Some(timeout) =
+                timeline_actions(plan).find(|entry| matches!(entry.action, Action::Timeout(_)))
         {
             return Err(unforceable_error(plan, &format!("timeline action {}", timeout.index + 1)));
         }
@@ -128,8 +132,8 @@ fn required_abilities(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
             _ => None,
         }
     };
-    let timeline = timeline_actions(plan).filter_map(move |one| {
-        Some((ability_for(one.action)?, format!("timeline action {}", one.index + 1)))
+    let timeline = timeline_actions(plan).filter_map(move |entry| {
+        Some((ability_for(entry.action)?, format!("timeline action {}", entry.index + 1)))
     });
     let picks =
         chaos_actions(plan).filter_map(move |(_, action)| Some((ability_for(action)?, "`chaos`".to_owned())));

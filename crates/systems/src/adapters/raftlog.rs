@@ -17,7 +17,7 @@ use prometrics::metrics::MetricBuilder;
 use raftlog::election::{Ballot, Role as TheirRole};
 use raftlog::log::{Log, LogEntry, LogIndex, LogPosition, LogPrefix, LogSuffix};
 use raftlog::message::Message;
-use raftlog::{Error, Event as Happened, Io, ReplicatedLog};
+use raftlog::{Error, Event as RaftlogEvent, Io, ReplicatedLog};
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::rc::Rc;
@@ -245,7 +245,7 @@ impl Server {
             self.execute_requests(effects);
             self.detect_truncation();
             match poll_result {
-                Ok(Async::Ready(Some(Happened::Committed { index, entry }))) => {
+                Ok(Async::Ready(Some(RaftlogEvent::Committed { index, entry }))) => {
                     self.apply(index.as_u64() + 1, &entry, effects);
                 }
                 Ok(Async::NotReady) if idle => return,

@@ -14,7 +14,7 @@ use crate::whitewater::{Driver, Server, Wire};
 use std::fmt::{self, Write};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Index};
-use whitewater_raft::effects::{Effects as Sink, Reason, Record, Timer as NodeTimer};
+use whitewater_raft::effects::{Effects as NodeEffects, Reason, Record, Timer as NodeTimer};
 use whitewater_raft::log::Log;
 use whitewater_raft::members::Members;
 use whitewater_raft::message::{Body, Extension, Message};
@@ -252,7 +252,7 @@ impl Write for EffectHasher {
     }
 }
 
-impl Sink<Command> for EffectHasher {
+impl NodeEffects<Command> for EffectHasher {
     fn write(&mut self, record: Record<'_, Command>) {
         self.record(&record);
     }

@@ -13,7 +13,7 @@ use crate::whitewater::wire;
 use std::slice;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
-use whitewater_raft::effects::{Effects as Sink, Reason, Record, Suffix, Timer as NodeTimer};
+use whitewater_raft::effects::{Effects as NodeEffects, Reason, Record, Suffix, Timer as NodeTimer};
 use whitewater_raft::members::Members;
 use whitewater_raft::message::Message;
 use whitewater_raft::node::Refused;
@@ -129,7 +129,7 @@ pub(super) struct DriverSink<'a, 'w> {
     pub(super) effects: &'a mut Effects<'w, Server>,
 }
 
-impl Sink<Command> for DriverSink<'_, '_> {
+impl NodeEffects<Command> for DriverSink<'_, '_> {
     fn write(&mut self, record: Record<'_, Command>) {
         let DriverState { driver, bug_state, entry_buffer: entries, delayed_hard_state, needs_sync, .. } =
             &mut *self.driver_state;

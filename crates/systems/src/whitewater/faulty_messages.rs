@@ -4,7 +4,7 @@ use crate::whitewater::Server;
 use crate::whitewater::driver::Driver;
 use crate::whitewater::effects::{DriverSink, DriverState};
 use whitewater_check::types::{Command, Index, Term};
-use whitewater_raft::effects::Effects as Sink;
+use whitewater_raft::effects::Effects as NodeEffects;
 use whitewater_raft::message::{Body, Extension, Message, Verdict};
 use whitewater_raft::types as raft;
 use whitewater_sim::effects::Effects;

@@ -38,9 +38,11 @@ impl<T> FailFast<T> {
             |state: &State<T>| !state.closed && state.started - state.recorded >= MAX_UNRECORDED_RUNS;
         let guard = self.advanced.wait_while(locked(&self.state), |state| may_block && is_full(state));
         let mut state = guard.unwrap_or_else(PoisonError::into_inner);
+        // The window can still be full here if the caller may not block.
         if state.closed || is_full(&state) {
             return None;
         }
+        // Take the run under the lock, so that tickets follow the order of the seed queue.
         let run = (state.started, take()?);
         state.started += 1;
         Some(run)
@@ -58,6 +60,7 @@ impl<T> FailFast<T> {
             // A failure closes the buffer, which discards all runs with later tickets.
             state.closed = record(run);
         }
+        // Recording frees room in the window, and closing must release the blocked threads.
         self.advanced.notify_all();
     }
 

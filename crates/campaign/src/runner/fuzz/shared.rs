@@ -80,23 +80,25 @@ impl SharedState {
             virtual_time: AtomicU64::default(),
             unmet_runs: AtomicU64::default(),
         };
-        let count = options.threads.max(1);
-        let threads: Vec<ThreadState> = (0..count).map(new_state).collect();
+        let thread_count = options.threads.max(1);
+        let threads: Vec<ThreadState> = (0..thread_count).map(new_state).collect();
         let mut queue = SeedQueue::new(jobs.iter().map(|job| job.seeds), options.shard);
         let mut skipped = vec![0; jobs.len()];
         for (job, summary) in resume_state.summaries.iter().enumerate() {
             skipped[job] = u64::try_from(summary.skipped_of(jobs[job].seeds)).unwrap_or(u64::MAX);
+            // Rejected seeds were taken from the queue too, although they do not count as runs.
             queue.skip(job, summary.totals.runs.saturating_add(skipped[job]));
             // All threads' results are merged in the end, so any thread can hold the resumed totals.
             threads[0].add_resumed(job, summary, options.named);
         }
         queue.restore_round_robin();
-        let job_of = |group: &FailureGroup| jobs.iter().position(|job_of| job_of.file == group.scenario);
+        let job = |group: &FailureGroup| jobs.iter().position(|job| job.file == group.scenario);
         let resumed_groups =
-            resume_state.groups.into_iter().filter_map(|group| Some((job_of(&group)?, group))).collect();
+            resume_state.groups.into_iter().filter_map(|group| Some((job(&group)?, group))).collect();
         Self {
             threads,
             queue: Mutex::new(queue),
+            // If the interrupted campaign had already failed, no further run may start.
             fail_fast: fail_fast.then(|| FailFast::new(has_failed_run(&resume_state.summaries))),
             skipped: Mutex::new(skipped),
             resumed_groups: Mutex::new(resumed_groups),
@@ -107,7 +109,7 @@ impl SharedState {
             stopped: AtomicBool::new(false),
             capsule_error: Mutex::default(),
             causes: CauseLog::default(),
-            active_workers: AtomicUsize::new(count),
+            active_workers: AtomicUsize::new(thread_count),
             parent_thread: thread::current(),
         }
     }
@@ -138,6 +140,7 @@ impl SharedState {
 
     /// Called once by each thread when it ends. The last one unparks the thread that started the campaign.
     pub(super) fn on_thread_exit(&self) {
+        // Release ordering publishes this thread's results to whoever sees `is_finished`.
         if self.active_workers.fetch_sub(1, Ordering::AcqRel) == 1 {
             self.parent_thread.unpark();
         }
@@ -193,6 +196,7 @@ impl SharedState {
             // Report failure groups instead: they have more detail and the same form for any seed count.
             (summary.violation, summary.only) = (None, None);
         }
+        // With fail-fast, the live queue includes runs that were started but never recorded.
         let queue = match self.fail_fast.is_some() && (has_failed_run(&summaries) || !self.is_finished()) {
             true => self.truncated_queue(&summaries),
             false => locked(&self.queue).clone(),

@@ -48,6 +48,7 @@ impl<'a> Evaluation<'a> {
     }
 
     fn checks_sometimes(self) -> bool {
+        // A missing run might still meet the expectation, and one run counts only if the scenario says so.
         self.summary.is_complete() && (self.summary.wanted > 1 || self.checks_single_run)
     }
 
@@ -80,11 +81,13 @@ impl<'a> Evaluation<'a> {
     #[must_use]
     pub fn status(self) -> ScenarioStatus {
         let summary = self.summary;
+        // Nondeterminism comes first, because it makes every other result unreliable.
         if summary.differing > 0 {
             ScenarioStatus::Differs
         } else if summary.violated > 0 {
             ScenarioStatus::Violated
         } else if summary.refused.is_some() && summary.totals.runs == 0 {
+            // A scenario counts as refused only if none of its seeds could run.
             ScenarioStatus::Refused
         } else if summary.unmet > 0
             || self.never_met().next().is_some()

@@ -179,8 +179,9 @@ impl Summary {
             | Expect::Sometimes(_)
             | Expect::Never(_) => None,
         };
-        let limits = plan.expect.iter().enumerate().filter_map(to_bound);
-        Self { bounds: limits.filter(|_| plan.free).collect(), ..Self::new(seeds) }
+        let bounds = plan.expect.iter().enumerate().filter_map(to_bound);
+        // With a fixed seed there is nothing to pool: the run's own verdict checks the bounds.
+        Self { bounds: bounds.filter(|_| plan.free).collect(), ..Self::new(seeds) }
     }
 
     /// An empty summary.
@@ -341,7 +342,7 @@ impl Summary {
     /// The number of runs that did not meet the expectation of this kind.
     pub(crate) fn unmet_runs(&self, kind: ExpectationKind<'_>) -> u64 {
         let unmet = self.missed_by.iter().find(|(key, _)| ExpectationKind::of(key) == kind);
-        unmet.map_or(0, |(_, found)| found.runs)
+        unmet.map_or(0, |(_, count)| count.runs)
     }
 
     /// Returns true if all requested runs are done, and there was at least one.
@@ -360,6 +361,7 @@ impl Summary {
     /// The `sometimes` expectations that no run has met so far.
     fn not_yet_met(&self) -> impl Iterator<Item = &str> {
         let is_never_met = |index: &usize, counts: &ExpectationCounts| {
+            // Quantile bounds also span all seeds, but `bound_results` evaluates them.
             counts.over_seeds && counts.met == 0 && !self.bounds.contains_key(index)
         };
         let never_met =
@@ -371,9 +373,9 @@ impl Summary {
     /// until all runs are done.
     pub fn bound_results(&self) -> impl Iterator<Item = (usize, ExpectationResult)> {
         let empty = Histogram::default();
-        let evaluate = move |(&index, limit): (&usize, &QuantileBound)| {
-            let values = self.measures.get(&limit.measure).unwrap_or(&empty);
-            (index, check_bound(limit.measure, limit.percent, limit.bound, values, true))
+        let evaluate = move |(&index, bound): (&usize, &QuantileBound)| {
+            let values = self.measures.get(&bound.measure).unwrap_or(&empty);
+            (index, check_bound(bound.measure, bound.percent, bound.bound, values, true))
         };
         self.bounds.iter().filter(|_| self.is_complete()).map(evaluate)
     }
@@ -393,12 +395,12 @@ impl Summary {
             first_unmet: None,
         };
         let expectation = self.expectations.entry((index, expected.what.clone())).or_insert(empty);
-        let (count, first) = match expected.held {
+        let (count, first_seed) = match expected.held {
             true => (&mut expectation.met, &mut expectation.first_met),
             false => (&mut expectation.unmet, &mut expectation.first_unmet),
         };
         *count += 1;
-        *first = Some(first.map_or(seed, |first| first.min(seed)));
+        *first_seed = Some(first_seed.map_or(seed, |first_seed| first_seed.min(seed)));
     }
 
     fn record_violations(&mut self, verdict: &Verdict) {
@@ -416,6 +418,7 @@ impl Summary {
     /// Keeps only the properties that the new runs did not observe either. Call this before counting
     /// those runs.
     fn intersect_unobserved(&mut self, properties: &[Property]) {
+        // The first runs initialize the set. Later runs can only shrink it.
         if self.totals.runs == 0 {
             extend_sorted(&mut self.not_observed, properties);
         }
@@ -446,8 +449,8 @@ fn extend_sorted(list: &mut Vec<Property>, properties: &[Property]) {
 /// Keeps the verdict that ranks first: safety violations, then panics, then the lowest seed.
 fn keep_most_severe(kept: &mut Option<Box<Verdict>>, verdict: &Verdict) {
     let rank = |verdict: &Verdict| {
-        let worst = verdict.violation.as_ref().map(|finding| finding.property);
-        (worst.is_none(), worst == Some(Property::Panicked), verdict.seed)
+        let property = verdict.violation.as_ref().map(|finding| finding.property);
+        (property.is_none(), property == Some(Property::Panicked), verdict.seed)
     };
     if kept.as_ref().is_none_or(|kept| rank(verdict) < rank(kept)) {
         *kept = Some(Box::new(verdict.clone()));

@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::Explainer;
-use crate::why::format::{millis, pluralize};
+use crate::why::format::{format_millis, pluralize};
 use crate::why::priority::Priority;
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::decoded::Payload;
@@ -47,8 +47,8 @@ impl Explainer<'_> {
             let text = format!(
                 "{node} waits for an fsync, with {} queued behind it {} later; its queue has not been empty for {}",
                 pluralize(queued as u64, "event", "events"),
-                millis(self.recording.moments()[now].time - self.record(fsync).time),
-                millis(self.elapsed(since, now))
+                format_millis(self.recording.moments()[now].time - self.record(fsync).time),
+                format_millis(self.elapsed(since, now))
             );
             let state = self.recording.state(node, now);
             let text =
@@ -71,17 +71,19 @@ impl Explainer<'_> {
                 .history(node)
                 .true_since(to, |state| state.up && state.life == recording.state(node, to).life)
         };
-        let Some((leader_up, follower_up)) = up_since(leader).zip(up_since(follower)) else { return };
+        let Some((leader_up_since, follower_up_since)) = up_since(leader).zip(up_since(follower)) else {
+            return;
+        };
         let term_start = recording
             .history(leader)
             .true_since(to, |state| state.term == recording.state(leader, to).term)
             .unwrap_or(to);
-        let start = from.max(leader_up).max(follower_up).max(term_start);
+        let start = from.max(leader_up_since).max(follower_up_since).max(term_start);
         // The log of a node is known once its first step has ended.
         let Some(from) = self.steps_of(follower).find(|moment| (start..to).contains(moment)) else { return };
         let Some(to) = self.steps_of(follower).rev().find(|moment| *moment <= to) else { return };
-        let last = |node, moment| recording.state(node, moment).last_index;
-        let growth = |node| last(node, to).saturating_sub(last(node, from));
+        let last_index = |node, moment| recording.state(node, moment).last_index;
+        let growth = |node| last_index(node, to).saturating_sub(last_index(node, from));
         let arrivals =
             self.records(recording.trace_len(from), recording.trace_len(to)).filter(|(_, record)| {
                 (record.node, record.peer) == (follower, leader)
@@ -93,23 +95,20 @@ impl Explainer<'_> {
             };
             Some(u64::from(entries))
         });
-        let (batches, largest) =
-            sizes.fold((0, 0), |(batches, largest), size| (batches + 1, size.max(largest)));
-        let behind = last(leader, to).saturating_sub(last(follower, to));
+        let (batches, max_batch) =
+            sizes.fold((0, 0), |(batches, max_batch), size| (batches + 1, size.max(max_batch)));
+        let lag = last_index(leader, to).saturating_sub(last_index(follower, to));
         // Any follower trails by the entries in flight, so only a gap of several batches counts.
-        if batches == 0
-            || growth(follower) == 0
-            || growth(follower) >= growth(leader)
-            || behind <= 2 * largest
+        if batches == 0 || growth(follower) == 0 || growth(follower) >= growth(leader) || lag <= 2 * max_batch
         {
             return;
         }
         // Once the clients have stopped, even a slow follower gains on the leader.
-        let idle = recording
+        let idle_since = recording
             .history(leader)
-            .true_since(to, |state| state.last_index == last(leader, to))
+            .true_since(to, |state| state.last_index == last_index(leader, to))
             .unwrap_or(to);
-        let trend = if self.elapsed(idle, to) > self.elapsed(from, to) / IDLE_DIVISOR {
+        let trend = if self.elapsed(idle_since, to) > self.elapsed(from, to) / IDLE_DIVISOR {
             ""
         } else {
             " and falling back"
@@ -117,10 +116,10 @@ impl Explainer<'_> {
         let text = format!(
             "{follower} is {} behind {leader}{trend}: in {} it gained {} from {batches} AppendEntries \
              of at most {}, while {leader} appended {}",
-            pluralize(behind, "entry", "entries"),
-            millis(self.elapsed(from, to)),
+            pluralize(lag, "entry", "entries"),
+            format_millis(self.elapsed(from, to)),
             growth(follower),
-            pluralize(largest, "entry", "entries"),
+            pluralize(max_batch, "entry", "entries"),
             growth(leader)
         );
         self.add_step_line(Priority::BACKLOG, follower, to, "", text);

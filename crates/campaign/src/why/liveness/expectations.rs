@@ -4,7 +4,7 @@
 
 use crate::recording::ConditionHistory;
 use crate::why::explainer::{Explainer, Topic};
-use crate::why::format::{format_admin_request, format_log_end, millis, ordinal};
+use crate::why::format::{format_admin_request, format_log_end, format_millis, ordinal};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
 /// How many faults and elections of a period are shown.
-const MAX_EVENTS: usize = 8;
+const MAX_SHOWN_EVENTS: usize = 8;
 
 /// The positions in the trace at which a period begins and ends.
 type Period = (usize, usize);
@@ -80,15 +80,16 @@ impl Explainer<'_> {
         self.settle_start().into_iter().for_each(|start| self.add_settle_start(start));
     }
 
-    /// Shows the step or action that made a `never` true, or any other condition false for the last time.
+    /// Shows the step or action that first made a `never` condition true, or that last made any other
+    /// condition false.
     fn show_unmet_condition(&mut self, history: &ConditionHistory) -> bool {
         let ConditionHistory { quantifier, condition, changes } = history;
         let settle_start = self.settle_start();
-        // Only `finally` is evaluated after the recovery check.
+        // Only `finally` is evaluated after the settle phase has begun.
         let (is_never, is_finally) = (*quantifier == Quantifier::Never, *quantifier == Quantifier::Finally);
         let end = settle_start.filter(|_| !is_finally).unwrap_or(self.recording.trace().records().len());
-        let mut relevant = changes.iter().filter(|(moment, holds)| {
-            *holds == is_never && (is_never || self.recording.trace_len(*moment) <= end)
+        let mut relevant = changes.iter().filter(|(moment, is_true)| {
+            *is_true == is_never && (is_never || self.recording.trace_len(*moment) <= end)
         });
         let Some(&(moment, _)) = (if is_never { relevant.next() } else { relevant.next_back() }) else {
             if !is_never {
@@ -106,7 +107,7 @@ impl Explainer<'_> {
         let mut text = format!("`{condition}` becomes {is_never}");
         if let Some(start) = settle_start.filter(|start| is_finally && *start < to) {
             let before = self.recording.moment_before(start);
-            if changes.iter().rfind(|(moment, _)| *moment <= before).is_some_and(|(_, holds)| *holds) {
+            if changes.iter().rfind(|(moment, _)| *moment <= before).is_some_and(|(_, is_true)| *is_true) {
                 text += "; it was true when fault injection ended";
             }
             self.add_settle_start(start);
@@ -133,12 +134,12 @@ impl Explainer<'_> {
     }
 
     fn show_late_leader(&mut self) -> bool {
-        let elected =
+        let first_election =
             self.records(0, usize::MAX).find(|(_, record)| record.what == RecordKind::Became(Role::Leader));
-        let until = elected.map_or(self.measured_until(), |(pos, _)| pos);
+        let until = first_election.map_or(self.measured_until(), |(pos, _)| pos);
         self.show_period((0, until));
         self.show_candidacies((0, until + 1));
-        elected.is_some()
+        first_election.is_some()
     }
 
     /// Shows the longest period in which clients waited and none received a reply.
@@ -163,7 +164,8 @@ impl Explainer<'_> {
         else {
             return false;
         };
-        let text = format!("from here on, no client receives a reply for {}", millis(self.duration(outage)));
+        let text =
+            format!("from here on, no client receives a reply for {}", format_millis(self.duration(outage)));
         self.add_line(Priority::UNMET_EXPECTATION, outage.0, "", text);
         self.show_period(outage);
         true
@@ -184,7 +186,7 @@ impl Explainer<'_> {
         };
         let text = format!(
             "a client sends {request}, the slowest request: it takes {}",
-            millis(self.duration(wait))
+            format_millis(self.duration(wait))
         );
         self.add_line(Priority::UNMET_EXPECTATION, wait.0, "", text);
         self.add_line(
@@ -201,11 +203,11 @@ impl Explainer<'_> {
     fn show_longest_election(&mut self, from_crash: bool) -> bool {
         let (mut since, mut elections) = (None, Vec::new());
         for (pos, record) in self.records(0, self.measured_until()) {
-            let begins = match from_crash {
+            let starts_wait = match from_crash {
                 true => record.what == RecordKind::Crashed && self.was_leader(pos),
                 false => record.what == RecordKind::Became(Role::Candidate),
             };
-            if begins {
+            if starts_wait {
                 since = since.or(Some(pos));
             } else if record.what == RecordKind::Became(Role::Leader) {
                 elections.extend(since.take().map(|since| (since, pos)));
@@ -214,7 +216,7 @@ impl Explainer<'_> {
         let Some(election) = elections.into_iter().max_by_key(|period| self.duration(*period)) else {
             return false;
         };
-        let time = millis(self.duration(election));
+        let time = format_millis(self.duration(election));
         let text = format!("the longest wait for a new leader begins here, and takes {time}");
         self.add_line(Priority::UNMET_EXPECTATION, election.0, "", (Topic::Outcome, text));
         self.show_period(election);
@@ -224,30 +226,34 @@ impl Explainer<'_> {
 
     /// Shows the faults in force during a period, its elections, and the state of the cluster at its end.
     fn show_period(&mut self, (from, to): Period) {
-        let (recording, first, last) =
+        let (recording, first_moment, last_moment) =
             (self.recording, self.recording.moment_before(from), self.recording.moment_before(to));
         for (pos, partition) in LinkState::after(&recording.trace().records()[..from]).partitions() {
             self.add_line(Priority::PERIOD_EVENT, pos, "", describe_partition(partition));
         }
         self.show_key_events(Priority::PERIOD_EVENT, (from, to + 1));
         for node in self.node_ids() {
-            self.add_outage(node, first);
+            self.add_outage(node, first_moment);
             self.add_disk_stall(node, from);
-            self.report_backlog(node, last);
+            self.report_backlog(node, last_moment);
         }
-        let leaders = self.leaders(last);
+        let leaders = self.leaders(last_moment);
         if leaders.is_empty() {
             self.show_candidacies((from, to));
         }
         for (leader, term) in leaders {
-            let Some(moment) = self.steps_of(leader).rev().find(|moment| *moment <= last) else { continue };
-            let (log, commit) = (
+            let Some(moment) = self.steps_of(leader).rev().find(|moment| *moment <= last_moment) else {
+                continue;
+            };
+            let (log, commit_index) = (
                 format_log_end(recording.last_log_id(leader, moment)),
                 recording.state(leader, moment).commit_index,
             );
-            let text = format!("{leader} is leader of term {term}; its log {log}, commitIndex is {commit}");
+            let text =
+                format!("{leader} is leader of term {term}; its log {log}, commitIndex is {commit_index}");
             self.add_step_line(Priority::CLUSTER_STATE, leader, moment, "", text);
-            self.peers(leader, last).for_each(|peer| self.report_slow_follower(leader, peer, first, last));
+            self.peers(leader, last_moment)
+                .for_each(|peer| self.report_slow_follower(leader, peer, first_moment, last_moment));
         }
     }
 
@@ -257,11 +263,11 @@ impl Explainer<'_> {
             let is_candidacy =
                 |record: &Record| record.node == node && record.what == RecordKind::Became(Role::Candidate);
             let candidacies = self.records(from, to).filter(|(_, record)| is_candidacy(record));
-            let Some((earlier, (pos, record))) = candidacies.enumerate().last() else { continue };
-            let nth = if earlier == 0 {
+            let Some((earlier_count, (pos, record))) = candidacies.enumerate().last() else { continue };
+            let nth = if earlier_count == 0 {
                 String::new()
             } else {
-                format!(", its {} attempt", ordinal(earlier as u32 + 1))
+                format!(", its {} attempt", ordinal(earlier_count as u32 + 1))
             };
             let text = format!("{node} becomes candidate in term {}{nth}", record.term);
             self.add_line(Priority::PERIOD_EVENT, pos, "§5.2", (Topic::Vote, text));
@@ -308,7 +314,7 @@ impl Explainer<'_> {
                 _ => continue,
             }
             shown += 1;
-            if shown == MAX_EVENTS {
+            if shown == MAX_SHOWN_EVENTS {
                 return;
             }
         }

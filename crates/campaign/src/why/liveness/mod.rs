@@ -3,7 +3,7 @@
 //! | subject | file |
 //! |---|---|
 //! | a cluster that does not recover | `stalled` |
-//! | no leader is elected | `unelected`, `removed` |
+//! | no leader is elected | `no_leader`, `removed_node` |
 //! | a follower keeps rejecting entries | `rejections` |
 //! | a change, transfer or read that does not complete | `stuck_requests` |
 //! | a follower that does not catch up, an election that does not end | `stuck_exchanges` |

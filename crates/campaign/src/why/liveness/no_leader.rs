@@ -48,39 +48,47 @@ impl Explainer<'_> {
 
     /// Reports how many times each node was a candidate.
     fn report_candidacies(&mut self, since: usize) {
-        let origin = self.describe_origin(since);
+        let period_start = self.describe_period_start(since);
         let became = |role: Role| move |record: &Record| record.what == RecordKind::Became(role);
-        let elected = self.records(since, usize::MAX).any(|(_, record)| became(Role::Leader)(record));
-        let last = self.recording.moments().len().saturating_sub(1);
-        for node in self.node_ids().filter(|node| self.recording.state(*node, last).up) {
+        let has_elected = self.records(since, usize::MAX).any(|(_, record)| became(Role::Leader)(record));
+        let last_moment = self.recording.moments().len().saturating_sub(1);
+        for node in self.node_ids().filter(|node| self.recording.state(*node, last_moment).up) {
             let is_candidacy = |record: &Record| record.node == node && became(Role::Candidate)(record);
             let count = self.records(since, usize::MAX).filter(|(_, record)| is_candidacy(record)).count();
-            let pos = self.records(since, usize::MAX).rfind(|(_, record)| is_candidacy(record));
-            match pos {
-                Some(_) if elected && count == 1 => {}
+            let last_candidacy = self.records(since, usize::MAX).rfind(|(_, record)| is_candidacy(record));
+            match last_candidacy {
+                Some(_) if has_elected && count == 1 => {}
                 Some((pos, _)) => {
-                    let suffix = if elected { "" } else { "; still no leader" };
+                    let suffix = if has_elected { "" } else { "; still no leader" };
                     let nth = ordinal(count as u32);
-                    let text =
-                        (Topic::Vote, format!("{node} starts its {nth} election since {origin}{suffix}"));
+                    let text = (
+                        Topic::Vote,
+                        format!("{node} starts its {nth} election since {period_start}{suffix}"),
+                    );
                     self.add_line(Priority::FAILED_ELECTION, pos, "§5.2", text);
                 }
-                None if self.is_non_voter_everywhere(node, last) => {}
+                None if self.is_non_voter_everywhere(node, last_moment) => {}
                 None if self.lines.iter().any(|ranked| ranked.line.broken && ranked.line.at.node == node) => {
                 }
-                None if !elected && self.report_pre_votes(node, since) => {}
+                None if !has_elected && self.report_pre_votes(node, since) => {}
                 None if self.blocks_election_after_removal(node, since) => {}
-                None if !elected
+                None if !has_elected
                     && self
-                        .leaders(last)
+                        .leaders(last_moment)
                         .iter()
-                        .all(|(_, term)| *term < self.recording.state(node, last).term) =>
+                        .all(|(_, term)| *term < self.recording.state(node, last_moment).term) =>
                 {
                     let text = match self.is_voter(node) {
-                        true => format!("{node} has started no election since {origin}"),
-                        false => self.describe_non_voter(node, last),
+                        true => format!("{node} has started no election since {period_start}"),
+                        false => self.describe_non_voter(node, last_moment),
                     };
-                    self.add_step_line(Priority::FAILED_ELECTION, node, last, "§5.2", (Topic::End, text));
+                    self.add_step_line(
+                        Priority::FAILED_ELECTION,
+                        node,
+                        last_moment,
+                        "§5.2",
+                        (Topic::End, text),
+                    );
                 }
                 None => {}
             }
@@ -99,31 +107,31 @@ impl Explainer<'_> {
             .filter(|(_, record)| is_pre_vote(record))
             .map(|(_, record)| record.step)
             .collect();
-        let last = self.records(since, usize::MAX).rfind(|(_, record)| is_pre_vote(record));
-        let Some((pos, _)) = last else { return false };
-        let (nth, origin) = (ordinal(steps.len() as u32), self.describe_origin(since));
-        let text = format!("{node} starts its {nth} pre-vote since {origin}; none led to an election");
+        let last_pre_vote = self.records(since, usize::MAX).rfind(|(_, record)| is_pre_vote(record));
+        let Some((pos, _)) = last_pre_vote else { return false };
+        let (nth, period_start) = (ordinal(steps.len() as u32), self.describe_period_start(since));
+        let text = format!("{node} starts its {nth} pre-vote since {period_start}; none led to an election");
         self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
         true
     }
 
     /// Returns true if the node is a voter in its own final configuration.
     fn is_voter(&self, node: NodeId) -> bool {
-        let last = self.recording.moments().len().saturating_sub(1);
-        is_voter_in(self.recording.state(node, last).members, node)
+        let last_moment = self.recording.moments().len().saturating_sub(1);
+        is_voter_in(self.recording.state(node, last_moment).members, node)
     }
 
     /// Returns true if no leader regards the node as a voter or, without a leader, no node does.
-    fn is_non_voter_everywhere(&self, node: NodeId, last: Moment) -> bool {
-        let leaders = self.leaders(last);
+    fn is_non_voter_everywhere(&self, node: NodeId, last_moment: Moment) -> bool {
+        let leaders = self.leaders(last_moment);
         let mut observers = self
             .node_ids()
             .filter(|other| leaders.is_empty() || leaders.iter().any(|(leader, _)| leader == other));
         let has_voters = self.node_ids().any(|other| self.is_voter(other));
         has_voters
             && !observers.any(|observer| {
-                let latest = self.latest_config(observer, Index::MAX, last);
-                is_voter_in(self.recording.state(observer, last).members, node)
+                let latest = self.latest_config(observer, Index::MAX, last_moment);
+                is_voter_in(self.recording.state(observer, last_moment).members, node)
                     || latest.is_some_and(|(_, config)| is_voter_in(config, node))
             })
     }
@@ -132,20 +140,20 @@ impl Explainer<'_> {
     /// the step since which a node has had no timer.
     fn check_missing_timer(&mut self, node: NodeId) {
         let recording = self.recording;
-        let last = recording.moments().len().saturating_sub(1);
-        let idle = |moment: Moment| {
+        let last_moment = recording.moments().len().saturating_sub(1);
+        let has_no_timer = |moment: Moment| {
             let timers = recording.timers(node, moment);
             timers.election.is_none() && timers.interval.is_none()
         };
-        let state = recording.state(node, last);
-        let alone = state.role == Role::Leader && self.peers(node, last).next().is_none();
-        if !state.up || alone || !idle(last) || !self.is_voter(node) {
+        let state = recording.state(node, last_moment);
+        let is_sole_leader = state.role == Role::Leader && self.peers(node, last_moment).next().is_none();
+        if !state.up || is_sole_leader || !has_no_timer(last_moment) || !self.is_voter(node) {
             return;
         }
         let Some(since) = self
             .steps_of(node)
             .rev()
-            .take_while(|moment| idle(*moment))
+            .take_while(|moment| has_no_timer(*moment))
             .filter(|moment| recording.step_event(node, *moment).is_some())
             .last()
             .filter(|since| !self.may_await_numbered_timer(*since))
@@ -174,17 +182,17 @@ impl Explainer<'_> {
             let Some((_, event)) = recording.step_event(node, *moment).filter(|_| was_reset) else {
                 return false;
             };
-            let (earlier, state) =
+            let (state_before, state) =
                 (recording.state(node, moment.saturating_sub(1)), recording.state(node, *moment));
-            let refused = |(_, record): (usize, &Record)| {
+            let is_refusal = |(_, record): (usize, &Record)| {
                 sent_kind(record.what).is_some_and(|(kind, _)| kind == Kind::RequestVoteReply)
                     && record.granted() == Some(false)
             };
             // A node that enters a new term may restart its timer.
-            let same_term_non_leader = earlier.term == state.term && state.role != Role::Leader;
-            let stale =
+            let same_term_non_leader = state_before.term == state.term && state.role != Role::Leader;
+            let is_stale =
                 received_kind(event.what) == Some(Kind::AppendEntries) && Term::from(event.term) < state.term;
-            same_term_non_leader && (stale || recording.trace().step_records(event.step).any(refused))
+            same_term_non_leader && (is_stale || recording.trace().step_records(event.step).any(is_refusal))
         };
         let Some(moment) = self.steps_of(node).rev().find(is_bad_reset) else { return };
         let Some((_, event)) = recording.step_event(node, moment) else { return };
@@ -203,16 +211,16 @@ impl Explainer<'_> {
     /// Reports refused votes with their number and reason. For each voter this is the candidate that was wrongly
     /// refused, or else the one that was refused most often.
     fn report_vote_refusals(&mut self, since: usize) {
-        let mut refused: BTreeMap<(NodeId, NodeId), Vec<usize>> = BTreeMap::new();
+        let mut refusals: BTreeMap<(NodeId, NodeId), Vec<usize>> = BTreeMap::new();
         for (pos, record) in self.records(since, usize::MAX) {
             let is_reply = sent_kind(record.what).is_some_and(|(kind, _)| kind == Kind::RequestVoteReply);
             if is_reply && record.granted() == Some(false) {
-                refused.entry((record.node, record.peer)).or_default().push(pos);
+                refusals.entry((record.node, record.peer)).or_default().push(pos);
             }
         }
         let votes = self.collect_votes(|_| true);
         let mut worst: BTreeMap<NodeId, VoteRefusal> = BTreeMap::new();
-        for ((voter, candidate), positions) in refused {
+        for ((voter, candidate), positions) in refusals {
             let mut indexes = (0..positions.len()).rev().take(MAX_CHECKED_REFUSALS);
             let unjustified = indexes.find(|nth| self.refusal_reason(&votes, positions[*nth]).is_none());
             let nth = unjustified.unwrap_or(positions.len() - 1);
@@ -265,59 +273,59 @@ impl Explainer<'_> {
     }
 
     /// The last entries of the voter's log at the refusal, and of the candidate's log at the request.
-    fn logs_at(&self, refusal: usize) -> ((Index, Term), (Index, Term)) {
-        let record = self.recording.trace().records()[refusal];
-        let requested =
+    fn logs_at(&self, refusal_pos: usize) -> ((Index, Term), (Index, Term)) {
+        let record = self.recording.trace().records()[refusal_pos];
+        let request_sent =
             self.recording.trace().step_start(record.step).and_then(|(pos, _)| self.send_moment(pos));
-        let moment = requested.map_or(self.recording.moment_before(refusal), |(_, moment)| moment);
+        let moment = request_sent.map_or(self.recording.moment_before(refusal_pos), |(_, moment)| moment);
         (
-            self.recording.last_log_id(record.node, self.recording.moment_before(refusal)),
+            self.recording.last_log_id(record.node, self.recording.moment_before(refusal_pos)),
             self.recording.last_log_id(record.peer, moment),
         )
     }
 
     /// Returns the reason why a node may have refused its vote. `None` if there is no valid reason.
-    fn refusal_reason(&self, votes: &Votes, refusal: usize) -> Option<RefusalReason> {
+    fn refusal_reason(&self, votes: &Votes, refusal_pos: usize) -> Option<RefusalReason> {
         let recording = self.recording;
-        let record = recording.trace().records()[refusal];
+        let record = recording.trace().records()[refusal_pos];
         let (voter, candidate, term) = (record.node, record.peer, Term::from(record.term));
-        let step = recording.step_end(record.step, voter);
+        let replied_at = recording.step_end(record.step, voter);
         let Some((pos, event)) = recording.trace().step_start(record.step) else {
             return Some(RefusalReason::Other);
         };
-        let Some((_, requested)) = self.send_moment(pos) else { return Some(RefusalReason::Other) };
+        let Some((_, requested_at)) = self.send_moment(pos) else { return Some(RefusalReason::Other) };
         if event.what != RecordKind::Received(Kind::RequestVote) || Term::from(event.term) < term {
             return Some(RefusalReason::Other);
         }
-        let mut cast = votes.get(&(voter, term)).into_iter().flatten();
-        if let Some((other, _)) = cast.find(|(other, pos)| *other != candidate && *pos < refusal) {
+        let mut votes_cast = votes.get(&(voter, term)).into_iter().flatten();
+        if let Some((other, _)) = votes_cast.find(|(other, pos)| *other != candidate && *pos < refusal_pos) {
             return Some(RefusalReason::Vote(*other));
         }
-        let stored = recording.state(voter, recording.moment_before(refusal));
+        let voter_state = recording.state(voter, recording.moment_before(refusal_pos));
         if let Some(other) =
-            stored.stored_vote.filter(|other| stored.stored_term == term && *other != candidate)
+            voter_state.stored_vote.filter(|other| voter_state.stored_term == term && *other != candidate)
         {
             return Some(RefusalReason::Vote(other));
         }
-        let newest = |node, moment| self.last_log_ids(node, moment).into_iter().max();
-        let oldest = |node, moment| self.last_log_ids(node, moment).into_iter().min();
-        if newest(voter, step) > oldest(candidate, requested) {
+        let max_log_id = |node, moment| self.last_log_ids(node, moment).into_iter().max();
+        let min_log_id = |node, moment| self.last_log_ids(node, moment).into_iter().min();
+        if max_log_id(voter, replied_at) > min_log_id(candidate, requested_at) {
             return Some(RefusalReason::Log);
         }
         let is_from_leader = |earlier: &Record| {
             let is_recent = record.time - earlier.time <= recording.election_timeout_min();
             earlier.node == voter && earlier.what == RecordKind::Received(Kind::AppendEntries) && is_recent
         };
-        let mut before = self
+        let mut recent_records = self
             .records(0, pos)
             .rev()
             .take_while(|(_, earlier)| record.time - earlier.time <= recording.election_timeout_min());
-        before.any(|(_, earlier)| is_from_leader(earlier)).then_some(RefusalReason::Other)
+        recent_records.any(|(_, earlier)| is_from_leader(earlier)).then_some(RefusalReason::Other)
     }
 
     /// Describes the event at the trace position from which elections are counted. The position is 0 if
     /// the run had no settle phase.
-    fn describe_origin(&self, since: usize) -> String {
+    fn describe_period_start(&self, since: usize) -> String {
         match self.record(since) {
             _ if since == 0 => "the run began".to_owned(),
             record if record.what == RecordKind::Crashed => format!("{}'s crash", record.node),

@@ -1,5 +1,5 @@
-//! Explains the deadlock in which a node stops starting elections before its removal is committed, while the
-//! others need its vote and cannot get it (thesis §4.2.2).
+//! Explains a deadlock: a node stops starting elections before its removal is committed, while the
+//! other nodes need its vote and cannot get it (thesis §4.2.2).
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
@@ -17,52 +17,60 @@ impl Explainer<'_> {
     /// deadlock. Returns false if it does not.
     pub(in crate::why) fn blocks_election_after_removal(&mut self, node: NodeId, since: usize) -> bool {
         let recording = self.recording;
-        let last = recording.moments().len().saturating_sub(1);
-        let Some((index, configuration)) = self.uncommitted_removal(node, last) else { return false };
+        let last_moment = recording.moments().len().saturating_sub(1);
+        let Some((index, configuration)) = self.uncommitted_removal(node, last_moment) else { return false };
         let can_campaign = |other: &NodeId| {
-            let state = recording.state(*other, last);
+            let state = recording.state(*other, last_moment);
             state.up && is_voter_in(state.members, *other)
         };
-        let best = self.node_ids().filter(can_campaign).max_by_key(|other| self.log_rank(*other, last));
-        let Some(candidate) = best.filter(|best| self.needs_vote(*best, node, last)) else { return false };
-        if self.leaders(last).into_iter().next().is_some() {
+        let best =
+            self.node_ids().filter(can_campaign).max_by_key(|other| self.log_rank(*other, last_moment));
+        let Some(candidate) = best.filter(|best| self.needs_vote(*best, node, last_moment)) else {
+            return false;
+        };
+        if self.leaders(last_moment).into_iter().next().is_some() {
             return false;
         }
-        let removal = recording.entry(node, index, last);
+        let removal = recording.entry(node, index, last_moment);
         let has_removal = |holder: NodeId, moment: Moment| recording.entry(holder, index, moment) == removal;
-        let appended =
-            self.steps_of(node).rev().take_while(|moment| has_removal(node, *moment)).last().unwrap_or(last);
+        let appended_at = self
+            .steps_of(node)
+            .rev()
+            .take_while(|moment| has_removal(node, *moment))
+            .last()
+            .unwrap_or(last_moment);
         let text = (
             Topic::Log,
             format!(
                 "{node} appends entry {index} ({configuration}), which removes it; the entry \
                  remains only on {} and is never committed",
-                join_list(self.node_ids().filter(|holder| has_removal(*holder, last)))
+                join_list(self.node_ids().filter(|holder| has_removal(*holder, last_moment)))
             ),
         );
-        self.add_step_line(Priority::REMOVAL_DEADLOCK, node, appended, "§6", text);
-        self.add_step_down(node, appended);
+        self.add_step_line(Priority::REMOVAL_DEADLOCK, node, appended_at, "§6", text);
+        self.add_step_down(node, appended_at);
         let text = (
             Topic::End,
             format!(
                 "{candidate} still uses {} and cannot win without a vote from a newer log: its \
                  own {}, {node}'s {}",
-                recording.state(candidate, last).members,
-                format_log_end(recording.last_log_id(candidate, last)),
-                format_log_end(recording.last_log_id(node, last))
+                recording.state(candidate, last_moment).members,
+                format_log_end(recording.last_log_id(candidate, last_moment)),
+                format_log_end(recording.last_log_id(node, last_moment))
             ),
         );
-        self.add_step_line(Priority::BLOCKED_CANDIDATE, candidate, last, "§5.4.1", text);
-        self.check_ignored_timeout(node, index, recording.trace_len(appended), since);
+        self.add_step_line(Priority::BLOCKED_CANDIDATE, candidate, last_moment, "§5.4.1", text);
+        self.check_ignored_timeout(node, index, recording.trace_len(appended_at), since);
         true
     }
 
     /// The configuration entry that removed the node from the voters, if no node has committed it.
-    fn uncommitted_removal(&self, node: NodeId, last: Moment) -> Option<(Index, Membership)> {
-        let (recording, state) = (self.recording, self.recording.state(node, last));
-        let configuration =
-            |index| Some((index, Membership::from_command(recording.entry(node, index, last)?.command?)?));
-        let newest_first = (state.covered + 1..=state.last_index).rev().filter_map(configuration);
+    fn uncommitted_removal(&self, node: NodeId, last_moment: Moment) -> Option<(Index, Membership)> {
+        let (recording, state) = (self.recording, self.recording.state(node, last_moment));
+        let config_at = |index| {
+            Some((index, Membership::from_command(recording.entry(node, index, last_moment)?.command?)?))
+        };
+        let newest_first = (state.covered + 1..=state.last_index).rev().filter_map(config_at);
         let (index, removal) = newest_first.take_while(|(_, members)| !is_voter_in(*members, node)).last()?;
         let has_committed =
             |other| recording.history(other).first_where(0, |state| state.commit_index >= index).is_some();
@@ -75,9 +83,10 @@ impl Explainer<'_> {
         let ends_leadership = |record: &Record| {
             record.node == node && matches!(record.what, RecordKind::Became(_) | RecordKind::Crashed)
         };
-        let ended =
+        let step_down =
             self.records(recording.trace_len(moment), usize::MAX).find(|(_, record)| ends_leadership(record));
-        let Some((pos, record)) = ended.filter(|_| recording.state(node, moment).role == Role::Leader) else {
+        let Some((pos, record)) = step_down.filter(|_| recording.state(node, moment).role == Role::Leader)
+        else {
             return;
         };
         if record.what == RecordKind::Crashed {
@@ -99,14 +108,14 @@ impl Explainer<'_> {
     }
 
     /// Returns true if `candidate` has no quorum without voters whose logs are newer, and `voter` is one.
-    fn needs_vote(&self, candidate: NodeId, voter: NodeId, last: Moment) -> bool {
-        let state = self.recording.state(candidate, last);
-        let log = |node| self.log_rank(node, last);
+    fn needs_vote(&self, candidate: NodeId, voter: NodeId, last_moment: Moment) -> bool {
+        let state = self.recording.state(candidate, last_moment);
+        let rank = |node| self.log_rank(node, last_moment);
         let supporters = self
             .node_ids()
-            .filter(|node| self.recording.state(*node, last).up && log(*node) <= log(candidate));
+            .filter(|node| self.recording.state(*node, last_moment).up && rank(*node) <= rank(candidate));
         is_voter_in(state.members, voter)
-            && log(voter) > log(candidate)
+            && rank(voter) > rank(candidate)
             && !self.is_quorum(
                 QuorumKind::Election,
                 state.members,
@@ -114,13 +123,13 @@ impl Explainer<'_> {
             )
     }
 
-    /// Blames the last election timeout after position `appended`, if the node ignored it. A node that counts
+    /// Blames the last election timeout after position `append_pos`, if the node ignored it. A node that counts
     /// ticks or sets no timer has no such step.
-    fn check_ignored_timeout(&mut self, node: NodeId, index: Index, appended: usize, since: usize) {
+    fn check_ignored_timeout(&mut self, node: NodeId, index: Index, append_pos: usize, since: usize) {
         let recording = self.recording;
         let is_timeout = |record: &Record| record.node == node && record.what == RecordKind::ElectionTimeout;
         let has_effect = |(_, record): (usize, &Record)| is_sent(record) || record.what == RecordKind::Wrote;
-        let timeout = self.records(appended, usize::MAX).rfind(|(_, record)| is_timeout(record));
+        let timeout = self.records(append_pos, usize::MAX).rfind(|(_, record)| is_timeout(record));
         let reason = format!("although its removal (entry {index}) is not committed");
         match timeout.filter(|(_, record)| !recording.trace().step_records(record.step).any(has_effect)) {
             Some((pos, _)) => {
@@ -131,7 +140,7 @@ impl Explainer<'_> {
                 let text = format!("{node} starts no election from here on, {reason}");
                 self.add_line(
                     Priority::REMOVAL_DEADLOCK,
-                    since.max(appended.saturating_sub(1)),
+                    since.max(append_pos.saturating_sub(1)),
                     "thesis §4.2.2",
                     text,
                 );

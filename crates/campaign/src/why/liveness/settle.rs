@@ -1,4 +1,5 @@
-//! Shows what the simulator itself did in the settle phase: it ends the faults, and its recovery check crashes nodes.
+//! Shows what the simulator did in the settle phase: it ends the faults, and its recovery check
+//! crashes nodes.
 
 use crate::why::explainer::Explainer;
 use crate::why::format::join_list;
@@ -14,19 +15,19 @@ impl Explainer<'_> {
             .map(|(pos, _)| pos)
     }
 
-    /// Adds the start of the settle phase, with the nodes that ran once it had restarted them.
+    /// Adds a line for the start of the settle phase, with the nodes that are running after its restarts.
     pub(in crate::why) fn add_settle_start(&mut self, start: usize) {
         let time = self.record(start).time;
         let until = self.recording.trace().records().partition_point(|record| record.time <= time);
-        let last = |node, kind| self.last_record(node, kind, 0, until);
-        let up = self
+        let last_pos = |node, kind| self.last_record(node, kind, 0, until);
+        let running = self
             .node_ids()
-            .filter(|node| last(*node, RecordKind::Started) > last(*node, RecordKind::Crashed));
+            .filter(|node| last_pos(*node, RecordKind::Started) > last_pos(*node, RecordKind::Crashed));
         self.add_line(
             Priority::FAULTS_END,
             start,
             "§5.6",
-            format!("fault injection ends (running: {})", join_list(up)),
+            format!("fault injection ends (running: {})", join_list(running)),
         );
     }
 
@@ -54,8 +55,9 @@ impl Explainer<'_> {
 
     /// The crashes that the recovery check caused.
     fn recovery_crashes(&self) -> Vec<usize> {
-        let later = self.records(self.settle_start().unwrap_or(usize::MAX), usize::MAX);
-        let crashes = later.filter(|(_, record)| record.what == RecordKind::Crashed).map(|(pos, _)| pos);
+        let settle_records = self.records(self.settle_start().unwrap_or(usize::MAX), usize::MAX);
+        let crashes =
+            settle_records.filter(|(_, record)| record.what == RecordKind::Crashed).map(|(pos, _)| pos);
         crashes.filter(|crash| self.is_recovery_crash(*crash)).collect()
     }
 
@@ -64,14 +66,15 @@ impl Explainer<'_> {
         let node = self.record(crash).node;
         let changes_role =
             |record: &Record| matches!(record.what, RecordKind::Became(_) | RecordKind::Started);
-        let last = self.records(0, crash).rfind(|(_, record)| record.node == node && changes_role(record));
-        last.is_some_and(|(_, record)| record.what == RecordKind::Became(Role::Leader))
+        let last_role_change =
+            self.records(0, crash).rfind(|(_, record)| record.node == node && changes_role(record));
+        last_role_change.is_some_and(|(_, record)| record.what == RecordKind::Became(Role::Leader))
     }
 
     /// The last crash by the recovery check. The cluster had caught up by then, so earlier problems
     /// were resolved.
     pub(in crate::why) fn last_recovery_crash(&self) -> Option<usize> {
-        // A crash that comes with the start of the phase precedes any check of the cluster.
+        // A crash at the very start of the settle phase happens before the cluster is first checked.
         let start = self.record(self.settle_start()?).time;
         self.recovery_crashes().pop().filter(|crash| self.record(*crash).time > start)
     }

@@ -5,7 +5,7 @@ use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_granted, is_sent, received_kind, receives, sent_kind};
 use crate::why::explainer::{Explainer, Topic};
 use crate::why::format::{
-    format_log_end, format_message, format_nodes, format_trigger, join_list, millis, role_name,
+    format_log_end, format_message, format_millis, format_nodes, format_trigger, join_list, role_name,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -25,111 +25,115 @@ const STALL_TIMEOUTS: Nanos = 20;
 impl Explainer<'_> {
     pub(in crate::why) fn explain_stall(&mut self) {
         let recording = self.recording;
-        let last = recording.moments().len().saturating_sub(1);
+        let last_moment = recording.moments().len().saturating_sub(1);
         let since = self.settle_start().unwrap_or(0);
         self.settle_start().into_iter().for_each(|start| self.add_settle_start(start));
         self.show_recovery_crashes();
-        let unresolved = self.last_recovery_crash().unwrap_or(since);
-        self.node_ids().for_each(|node| self.report_permanent_faults(node, last));
-        self.node_ids().for_each(|node| self.report_halt(node, since, last));
-        self.node_ids().for_each(|node| _ = self.check_configuration(node, last));
-        if self.check_stuck_request(last) {
+        let unresolved_since = self.last_recovery_crash().unwrap_or(since);
+        self.node_ids().for_each(|node| self.report_permanent_faults(node, last_moment));
+        self.node_ids().for_each(|node| self.report_halt(node, since, last_moment));
+        self.node_ids().for_each(|node| _ = self.check_configuration(node, last_moment));
+        if self.check_stuck_request(last_moment) {
             return;
         }
-        self.explain_no_leader(unresolved.max(self.lasting_election(last).unwrap_or(0)));
-        self.node_ids().for_each(|node| self.check_ignored_term(node, last));
-        self.node_ids().for_each(|node| self.check_apply_stall(node, last));
-        self.node_ids().for_each(|node| self.check_skipped_tail(node, last));
-        self.node_ids().for_each(|node| self.report_backlog(node, last));
-        self.check_rejections(unresolved);
+        self.explain_no_leader(unresolved_since.max(self.lasting_election(last_moment).unwrap_or(0)));
+        self.node_ids().for_each(|node| self.check_ignored_term(node, last_moment));
+        self.node_ids().for_each(|node| self.check_apply_stall(node, last_moment));
+        self.node_ids().for_each(|node| self.check_skipped_tail(node, last_moment));
+        self.node_ids().for_each(|node| self.report_backlog(node, last_moment));
+        self.check_rejections(unresolved_since);
         self.check_heartbeats(since);
-        for (node, term) in self.leaders(last) {
-            let state = recording.state(node, last);
+        for (node, term) in self.leaders(last_moment) {
+            let state = recording.state(node, last_moment);
             let text = (
                 Topic::End,
                 format!(
                     "{node} is still leader of term {term}; its log {}, commitIndex is {}",
-                    format_log_end(recording.last_log_id(node, last)),
+                    format_log_end(recording.last_log_id(node, last_moment)),
                     state.commit_index
                 ),
             );
-            self.add_step_line(Priority::STALLED_LEADER, node, last, "§5.3", text);
-            self.check_missed_commit(node, last);
-            self.report_followers(node, last);
-            self.peers(node, last).for_each(|peer| {
-                self.report_slow_follower(node, peer, recording.moment_before(unresolved), last)
+            self.add_step_line(Priority::STALLED_LEADER, node, last_moment, "§5.3", text);
+            self.check_missed_commit(node, last_moment);
+            self.report_followers(node, last_moment);
+            self.peers(node, last_moment).for_each(|peer| {
+                self.report_slow_follower(node, peer, recording.moment_before(unresolved_since), last_moment)
             });
             self.check_endless_transfer(node);
         }
-        self.check_stuck_exchanges(since, last);
+        self.check_stuck_exchanges(since, last_moment);
     }
 
     /// The position of the last election, if its winner has led for a long time since. Earlier elections are over.
-    fn lasting_election(&self, last: Moment) -> Option<usize> {
+    fn lasting_election(&self, last_moment: Moment) -> Option<usize> {
         let (pos, elected) = self
             .records(0, usize::MAX)
             .rfind(|(_, record)| record.what == RecordKind::Became(Role::Leader))?;
-        let has_lasted = self.elapsed(self.recording.moment_after(pos), last)
+        let has_lasted = self.elapsed(self.recording.moment_after(pos), last_moment)
             > STALL_TIMEOUTS * self.recording.election_timeout_min();
-        (has_lasted && self.leaders(last).contains(&(elected.node, elected.term.into()))).then_some(pos)
+        (has_lasted && self.leaders(last_moment).contains(&(elected.node, elected.term.into())))
+            .then_some(pos)
     }
 
     /// A leader rejects requests during a leadership transfer, but must abort the transfer after the
     /// maximum election timeout (thesis §3.10).
     fn check_endless_transfer(&mut self, leader: NodeId) {
         let is_on_leader = |record: &Record| record.node == leader;
-        let refused = self
+        let refusal = self
             .records(0, usize::MAX)
             .rfind(|(_, record)| is_on_leader(record) && record.what == RecordKind::Refused);
-        let Some((pos, refused)) = refused else { return };
+        let Some((pos, refusal)) = refusal else { return };
         let ends_transfer = |record: &Record| {
-            let ended = [Transferred::Done, Transferred::GaveUp]
+            let end_events = [Transferred::Done, Transferred::GaveUp]
                 .map(|outcome| Some(AdminEvent::TransferEnded(outcome)));
             is_on_leader(record)
-                && (matches!(record.what, RecordKind::Became(_)) || ended.contains(&AdminEvent::of(record)))
+                && (matches!(record.what, RecordKind::Became(_))
+                    || end_events.contains(&AdminEvent::of(record)))
         };
         let begins_transfer = |record: &Record| {
-            let refused = Some(AdminEvent::TransferEnded(Transferred::Refused));
+            let refusal_event = Some(AdminEvent::TransferEnded(Transferred::Refused));
             let is_refused = self
                 .recording
                 .trace()
                 .step_records(record.step)
-                .any(|(_, other)| AdminEvent::of(other) == refused);
+                .any(|(_, other)| AdminEvent::of(other) == refusal_event);
             is_on_leader(record) && AdminEvent::of(record) == Some(AdminEvent::TransferAsked) && !is_refused
         };
         let since = self.records(0, pos).rfind(|(_, record)| ends_transfer(record)).map_or(0, |(pos, _)| pos);
         let requests: Vec<_> =
             self.records(since, pos).filter(|(_, record)| begins_transfer(record)).collect();
         // An accepted request for another target starts a new transfer, with a new deadline.
-        let is_replaced = |(began, request): &(usize, &Record)| {
-            let open = *began..self.overdue_timer(*began, pos).unwrap_or(pos);
-            requests.iter().any(|(pos, other)| open.contains(pos) && other.peer != request.peer)
+        let is_replaced = |(start_pos, request): &(usize, &Record)| {
+            let transfer_span = *start_pos..self.overdue_timer(*start_pos, pos).unwrap_or(pos);
+            requests.iter().any(|(pos, other)| transfer_span.contains(pos) && other.peer != request.peer)
         };
-        let Some(&(began, request)) = requests.iter().find(|request| !is_replaced(request)) else { return };
-        let waited = refused.time - request.time;
+        let Some(&(start_pos, request)) = requests.iter().find(|request| !is_replaced(request)) else {
+            return;
+        };
+        let waited = refusal.time - request.time;
         if waited > STALL_TIMEOUTS * self.recording.election_timeout_min() {
             let (to, seconds) = (request.peer, waited / NANOS_PER_SECOND);
             let text =
                 format!("{leader} still rejects requests {seconds}s into its leadership transfer to {to}");
             self.add_line(Priority::ENDLESS_TRANSFER, pos, "thesis §3.10", text);
-            if let Some(timer) = self.overdue_timer(began, pos) {
+            if let Some(timer) = self.overdue_timer(start_pos, pos) {
                 let text = format!(
                     "{leader} does not abort the transfer to {to} when its timer fires {} after the request; \
                      the max election timeout is {}",
-                    millis(self.record(timer).time - request.time),
-                    millis(self.recording.election_timeout_max)
+                    format_millis(self.record(timer).time - request.time),
+                    format_millis(self.recording.election_timeout_max)
                 );
                 self.blame_at(timer, "thesis §3.10", text);
             }
-            self.add_admin_request(began);
-            self.add_target_removal(began);
+            self.add_admin_request(start_pos);
+            self.add_target_removal(start_pos);
         }
     }
 
     /// The first timer of a node before `until` that fires more than the longest election timeout after
-    /// `began`, by the node's own clock.
-    fn overdue_timer(&self, began: usize, until: usize) -> Option<usize> {
-        let Record { node, step, .. } = *self.record(began);
+    /// `start_pos`, by the node's own clock.
+    fn overdue_timer(&self, start_pos: usize, until: usize) -> Option<usize> {
+        let Record { node, step, .. } = *self.record(start_pos);
         let deadline =
             self.recording.leader_clock(node, step)?.saturating_add(self.recording.election_timeout_max);
         let is_overdue = |record: &Record| {
@@ -137,12 +141,13 @@ impl Explainer<'_> {
                 && matches!(record.what, RecordKind::Interval | RecordKind::ElectionTimeout);
             is_timer && self.recording.leader_clock(node, record.step).is_some_and(|clock| clock > deadline)
         };
-        self.records(began, until).find(|(_, record)| is_overdue(record)).map(|(pos, _)| pos)
+        self.records(start_pos, until).find(|(_, record)| is_overdue(record)).map(|(pos, _)| pos)
     }
 
     /// Reports the faults that last until the end of the run and keep a node from working.
-    fn report_permanent_faults(&mut self, node: NodeId, last: Moment) {
-        let Some(faults) = self.recording.final_faults(node).filter(|_| self.recording.state(node, last).up)
+    fn report_permanent_faults(&mut self, node: NodeId, last_moment: Moment) {
+        let Some(faults) =
+            self.recording.final_faults(node).filter(|_| self.recording.state(node, last_moment).up)
         else {
             return;
         };
@@ -160,7 +165,7 @@ impl Explainer<'_> {
                 format!("{node} is paused for the rest of the run"),
             );
         }
-        let disk = match faults.disk {
+        let disk_fault = match faults.disk {
             DiskState::Works | DiskState::Damaged | DiskState::Wiped => return,
             DiskState::Stalled => "stalls",
             DiskState::Failing => "fails",
@@ -168,15 +173,15 @@ impl Explainer<'_> {
         };
         self.add_at_last_match(
             is_kind(RecordKind::Disk(faults.disk)),
-            format!("{node}'s disk {disk} for the rest of the run"),
+            format!("{node}'s disk {disk_fault} for the rest of the run"),
         );
     }
 
     /// Reports a node that halts after faults have ended, and is down at the end.
-    fn report_halt(&mut self, node: NodeId, since: usize, last: Moment) {
+    fn report_halt(&mut self, node: NodeId, since: usize, last_moment: Moment) {
         let is_halt = |record: &Record| record.node == node && record.what == RecordKind::Halted;
         let halt = self.records(since, usize::MAX).rfind(|(_, record)| is_halt(record));
-        if let Some((pos, _)) = halt.filter(|_| !self.recording.state(node, last).up) {
+        if let Some((pos, _)) = halt.filter(|_| !self.recording.state(node, last_moment).up) {
             let crash = self.first_record(node, RecordKind::Crashed, pos, usize::MAX).unwrap_or(pos);
             self.add_line(Priority::LASTING_FAULT, crash, "", (Topic::Crash, format!("{node} halts")));
         }
@@ -189,39 +194,39 @@ impl Explainer<'_> {
         }
     }
 
-    /// A node that receives a message with a higher term must enter that term (§5.1). It may ignore a request for votes
-    /// while it hears from a leader (thesis §4.2.3). A node that enters or writes the term at any time is not
-    /// stalled by the message.
-    fn check_ignored_term(&mut self, node: NodeId, last: Moment) {
+    /// A node that receives a message with a higher term must adopt that term (§5.1), except that it may
+    /// ignore RequestVote while it hears from a leader (thesis §4.2.3). The node is not blamed if it
+    /// adopts or persists the term at any time.
+    fn check_ignored_term(&mut self, node: NodeId, last_moment: Moment) {
         let recording = self.recording;
         let must_update_term = |kind: Kind| match kind {
             Kind::AppendEntries | Kind::AppendEntriesReply | Kind::RequestVoteReply => true,
             Kind::Named(_) => kind.standard_name().ends_with("Reply"),
             Kind::RequestVote | Kind::InstallSnapshot | Kind::Other => false,
         };
-        let written = self
+        let written_terms = self
             .records(0, usize::MAX)
             .filter(|(_, record)| record.node == node && record.what == RecordKind::Wrote)
             .map(|(_, record)| Term::from(record.term));
-        let entered = recording.history(node).frames.iter().map(|(_, state)| state.term);
-        let highest = written.chain(entered).max().unwrap_or(0);
+        let entered_terms = recording.history(node).frames.iter().map(|(_, state)| state.term);
+        let highest_term = written_terms.chain(entered_terms).max().unwrap_or(0);
         // A PreVoteReply may repeat the term of the request, which no node has entered.
-        let is_proposed = |pos: usize, event: &Record| {
+        let is_proposed_term = |pos: usize, event: &Record| {
             receives(event, "PreVoteReply")
                 && (is_granted(event)
-                    || recording.trace().send_pos(pos).is_some_and(|sent| {
-                        let sent = recording.step_end(self.record(sent).step, event.peer);
-                        recording.state(event.peer, sent).term < Term::from(event.term)
+                    || recording.trace().send_pos(pos).is_some_and(|send_pos| {
+                        let sent_at = recording.step_end(self.record(send_pos).step, event.peer);
+                        recording.state(event.peer, sent_at).term < Term::from(event.term)
                     }))
         };
-        let ignored = |moment: &Moment| {
+        let ignores_term = |moment: &Moment| {
             let Some((pos, event)) = recording.step_event(node, *moment) else { return false };
             received_kind(event.what).is_some_and(must_update_term)
                 && recording.state(node, *moment).up
-                && highest < Term::from(event.term)
-                && !is_proposed(pos, event)
+                && highest_term < Term::from(event.term)
+                && !is_proposed_term(pos, event)
         };
-        let Some(moment) = (0..=last).rev().find(ignored) else { return };
+        let Some(moment) = (0..=last_moment).rev().find(ignores_term) else { return };
         let Some((_, event)) = recording.step_event(node, moment) else { return };
         let state = recording.state(node, moment);
         let text = format!(
@@ -238,7 +243,7 @@ impl Explainer<'_> {
     pub(in crate::why) fn may_await_numbered_timer(&self, since: Moment) -> bool {
         let moments = self.recording.moments();
         let remaining =
-            moments.last().zip(moments.get(since)).map_or(0, |(last, start)| last.time - start.time);
+            moments.last().zip(moments.get(since)).map_or(0, |(end, start)| end.time - start.time);
         let is_numbered = |record: &Record| matches!(record.event(), TraceEvent::Interval { timer: Some(_) });
         remaining < self.recording.election_timeout_min()
             || self.records(0, usize::MAX).any(|(_, record)| is_numbered(record))
@@ -248,21 +253,21 @@ impl Explainer<'_> {
     /// Blames the last leader elected after this trace position that did not.
     fn check_heartbeats(&mut self, since: usize) {
         let recording = self.recording;
-        let end = recording.moments().last().map_or(0, |last| last.time);
+        let end = recording.moments().last().map_or(0, |info| info.time);
         let is_election = |record: &Record| record.what == RecordKind::Became(Role::Leader);
         let (mut blamed_timer, mut blamed_silence) = (false, false);
         for (pos, record) in self.records(since, usize::MAX).rev().filter(|(_, record)| is_election(record)) {
             let (leader, term) = (record.node, record.term);
-            let until = self.records(pos + 1, usize::MAX).find(|(_, later)| {
+            let term_end = self.records(pos + 1, usize::MAX).find(|(_, later)| {
                 let ends = matches!(later.what, RecordKind::Became(_) | RecordKind::Crashed);
                 later.node == leader && ends
             });
-            let lasted = until.map_or(end, |(_, later)| later.time) - record.time;
+            let duration = term_end.map_or(end, |(_, later)| later.time) - record.time;
             let elected_at = recording.step_end(record.step, leader);
             let timers = recording.timers(leader, elected_at);
-            let next = timers.interval.map_or(0, |due| due.saturating_sub(record.time));
+            let next_heartbeat = timers.interval.map_or(0, |due| due.saturating_sub(record.time));
             // Some leaders start the timer only when a follower replies.
-            let idle = (elected_at..recording.moments().len())
+            let has_no_timer = (elected_at..recording.moments().len())
                 .take_while(|moment| recording.state(leader, *moment).role == Role::Leader)
                 .map(|moment| recording.timers(leader, moment))
                 .all(|timers| timers.interval.is_none() && timers.election.is_none());
@@ -272,28 +277,28 @@ impl Explainer<'_> {
                 .records(pos, usize::MAX)
                 .take_while(|(_, later)| later.time <= record.time + recording.election_timeout_min())
                 .any(|(_, later)| later.node == leader && later.what == RecordKind::Interval);
-            if idle && is_leader && !blamed_timer && !self.may_await_numbered_timer(elected_at) {
+            if has_no_timer && is_leader && !blamed_timer && !self.may_await_numbered_timer(elected_at) {
                 let text = (
                     Topic::Election,
                     format!("{leader} never starts its heartbeat timer as leader in term {term}"),
                 );
                 self.blame_at(pos, "§5.2", text);
                 blamed_timer = true;
-            } else if next > recording.election_timeout_min() && !fires_in_time && !blamed_timer {
+            } else if next_heartbeat > recording.election_timeout_min() && !fires_in_time && !blamed_timer {
                 let text = (
                     Topic::Election,
                     format!(
                         "{leader} becomes leader of term {term} with its next heartbeat due in {} (min \
                  election timeout {})",
-                        millis(next),
-                        millis(recording.election_timeout_min())
+                        format_millis(next_heartbeat),
+                        format_millis(recording.election_timeout_min())
                     ),
                 );
                 self.blame_at(pos, "§5.6", text);
                 blamed_timer = true;
             }
             let from = recording.trace_len(elected_at.saturating_sub(1));
-            let leadership = || self.records(from, until.map_or(usize::MAX, |(pos, _)| pos));
+            let leadership = || self.records(from, term_end.map_or(usize::MAX, |(pos, _)| pos));
             let sends_to = |peer: NodeId| {
                 let is_to_peer =
                     |(_, sent): (usize, &Record)| (sent.node, sent.peer) == (leader, peer) && is_sent(sent);
@@ -301,7 +306,7 @@ impl Explainer<'_> {
             };
             let peers = self.peers(leader, self.recording.moment_before(pos));
             let skipped: Vec<NodeId> = peers.filter(|peer| !sends_to(*peer)).collect();
-            if lasted > recording.election_timeout_min() && !skipped.is_empty() && !blamed_silence {
+            if duration > recording.election_timeout_min() && !skipped.is_empty() && !blamed_silence {
                 let text =
                     format!("{leader} sends nothing to {} while leader of term {term}", join_list(skipped));
                 self.blame_at(pos, "§5.2", text);
@@ -311,49 +316,49 @@ impl Explainer<'_> {
     }
 
     /// A leader must commit what a quorum holds (§5.3). Reports the step in which it could have done so.
-    fn check_missed_commit(&mut self, leader: NodeId, last: Moment) {
+    fn check_missed_commit(&mut self, leader: NodeId, last_moment: Moment) {
         let recording = self.recording;
-        let state = recording.state(leader, last);
+        let state = recording.state(leader, last_moment);
         // The commit may be waiting in the leader's queue.
-        if !self.has_ack_data() || self.backlogged_since(leader, last).is_some() {
+        if !self.has_ack_data() || self.backlogged_since(leader, last_moment).is_some() {
             return;
         }
-        let mut copies = self.acked_indexes(leader, state.term, last);
-        copies.push((leader, recording.history(leader).disk.entries_at(last).len() as Index));
-        copies.sort_by_key(|(_, index)| std::cmp::Reverse(*index));
-        let mut holding = 0;
-        let quorum_ack = copies.iter().find(|(node, _)| {
-            holding |= node.bit();
-            self.is_quorum(QuorumKind::Commit, state.members, holding)
+        let mut match_indexes = self.acked_indexes(leader, state.term, last_moment);
+        match_indexes.push((leader, recording.history(leader).disk.entries_at(last_moment).len() as Index));
+        match_indexes.sort_by_key(|(_, index)| std::cmp::Reverse(*index));
+        let mut replica_set = 0;
+        let quorum_ack = match_indexes.iter().find(|(node, _)| {
+            replica_set |= node.bit();
+            self.is_quorum(QuorumKind::Commit, state.members, replica_set)
         });
         let Some((_, index)) = quorum_ack.copied() else { return };
-        let is_current_term = recording.term_at(leader, index, last) == Some(state.term);
+        let is_current_term = recording.term_at(leader, index, last_moment) == Some(state.term);
         if !is_current_term || index <= state.commit_index {
             return;
         }
-        // Under load, the first entry that it could have committed shows when the stall began.
-        let log = recording.history(leader).memory.entries_at(last);
-        let is_from_term = |candidate: &Index| {
-            log.get(*candidate as usize - 1).is_some_and(|entry| entry.term == state.term)
+        // Report the first entry that it could have committed: under load, that shows when the stall began.
+        let log = recording.history(leader).memory.entries_at(last_moment);
+        let is_from_term = |entry_index: &Index| {
+            log.get(*entry_index as usize - 1).is_some_and(|entry| entry.term == state.term)
         };
         let index = (state.commit_index + 1..index).find(is_from_term).unwrap_or(index);
         let holders = |moment: Moment| {
-            let copies = self.acked_indexes(leader, state.term, moment);
-            let acked = copies
+            let match_indexes = self.acked_indexes(leader, state.term, moment);
+            let acked = match_indexes
                 .iter()
                 .filter(|(_, acked_index)| *acked_index >= index)
                 .fold(0, |set, (node, _)| set | node.bit());
             acked | recording.stored_entry(leader, index, moment).map_or(0, |_| leader.bit())
         };
-        // The number of copies only grows while a leader leads.
-        let adopted = recording
+        // The set of replicas only grows during a leadership, so a binary search finds the first quorum.
+        let adopted_at = recording
             .history(leader)
-            .true_since(last, |earlier| earlier.members == state.members)
+            .true_since(last_moment, |past| past.members == state.members)
             .unwrap_or(0);
-        let moments: Vec<Moment> = self.steps_of(leader).filter(|moment| *moment >= adopted).collect();
+        let moments: Vec<Moment> = self.steps_of(leader).filter(|moment| *moment >= adopted_at).collect();
         let first = moments
             .partition_point(|moment| !self.is_quorum(QuorumKind::Commit, state.members, holders(*moment)));
-        let moment = moments.get(first).copied().unwrap_or(last);
+        let moment = moments.get(first).copied().unwrap_or(last_moment);
         let text = format!(
             "{leader} leaves entry {index} from its term uncommitted, although a quorum ({}) has it from here on",
             format_nodes(holders(moment))
@@ -362,39 +367,41 @@ impl Explainer<'_> {
     }
 
     /// Reports the last message from a leader to each follower, and the last reply.
-    fn report_followers(&mut self, leader: NodeId, last: Moment) {
-        for peer in self.peers(leader, last) {
+    fn report_followers(&mut self, leader: NodeId, last_moment: Moment) {
+        for peer in self.peers(leader, last_moment) {
             let is_message = |record: &Record, from: NodeId, to: NodeId, expected: Kind| {
                 let kind = sent_kind(record.what).map(|(kind, _)| kind);
                 (record.node, record.peer, kind) == (from, to, Some(expected))
             };
             let records = || self.records(0, usize::MAX);
-            let sent = records().rfind(|(_, record)| is_message(record, leader, peer, Kind::AppendEntries));
+            let last_request =
+                records().rfind(|(_, record)| is_message(record, leader, peer, Kind::AppendEntries));
             let reply =
                 records().rfind(|(_, record)| is_message(record, peer, leader, Kind::AppendEntriesReply));
-            let up = self.recording.state(peer, last).up;
+            let up = self.recording.state(peer, last_moment).up;
             if up {
-                self.explain_false_ack(leader, peer, last);
+                self.explain_false_ack(leader, peer, last_moment);
                 self.check_unacked_match_index(leader, peer);
-                let answered = reply.and_then(|(_, reply)| self.recording.trace().step_start(reply.step));
-                let append = answered.and_then(|(pos, _)| self.append_at(pos));
+                let answered_request =
+                    reply.and_then(|(_, reply)| self.recording.trace().step_start(reply.step));
+                let append = answered_request.and_then(|(pos, _)| self.append_at(pos));
                 append.into_iter().for_each(|received| {
                     self.check_append(&received);
                 });
             }
-            let log = self.recording.last_log_id(peer, last);
+            let log = self.recording.last_log_id(peer, last_moment);
             let status =
                 if up { format!("{peer}'s log {}", format_log_end(log)) } else { format!("{peer} is down") };
             if !up {
                 self.report_final_crash(peer);
             }
-            let Some((pos, record)) = sent else {
+            let Some((pos, record)) = last_request else {
                 let text = format!("{leader} has sent no AppendEntries to {peer}; {status}");
-                self.add_step_line(Priority::STALLED_REPLICATION, leader, last, "§5.3", text);
+                self.add_step_line(Priority::STALLED_REPLICATION, leader, last_moment, "§5.3", text);
                 continue;
             };
             // A leader may back off from a node that is down, or that has not yet read its earlier messages.
-            if up && self.backlogged_since(peer, last).is_none() {
+            if up && self.backlogged_since(peer, last_moment).is_none() {
                 self.check_neglected_follower(leader, peer);
             }
             self.check_last_snapshot_send(leader, peer);
@@ -405,9 +412,13 @@ impl Explainer<'_> {
                 }
                 Some(_) | None => String::new(),
             });
-            let acked = self.acked_indexes(leader, self.recording.state(leader, last).term, last);
+            let acked =
+                self.acked_indexes(leader, self.recording.state(leader, last_moment).term, last_moment);
             let is_explained = self.has_blame();
-            if !up || is_explained || acked.contains(&(peer, self.recording.state(leader, last).last_index)) {
+            if !up
+                || is_explained
+                || acked.contains(&(peer, self.recording.state(leader, last_moment).last_index))
+            {
                 continue;
             }
             let text =
@@ -421,32 +432,37 @@ impl Explainer<'_> {
     fn check_neglected_follower(&mut self, leader: NodeId, peer: NodeId) {
         let recording = self.recording;
         let is_to_peer = |record: &Record| (record.node, record.peer) == (leader, peer) && is_sent(record);
-        let Some((last, sent)) = self.records(0, usize::MAX).rfind(|(_, record)| is_to_peer(record)) else {
+        let Some((last_send_pos, last_send)) =
+            self.records(0, usize::MAX).rfind(|(_, record)| is_to_peer(record))
+        else {
             return;
         };
         if recording
             .moments()
             .last()
-            .is_none_or(|end| end.time - sent.time <= recording.election_timeout_min())
+            .is_none_or(|end| end.time - last_send.time <= recording.election_timeout_min())
         {
             return;
         }
         let is_timer = |record: &Record| record.node == leader && record.what == RecordKind::Interval;
         let step_sends =
             |record: &Record| recording.trace().step_records(record.step).any(|(_, sent)| is_sent(sent));
-        let heartbeat =
-            self.records(last + 1, usize::MAX).find(|(_, record)| is_timer(record) && step_sends(record));
+        let heartbeat = self
+            .records(last_send_pos + 1, usize::MAX)
+            .find(|(_, record)| is_timer(record) && step_sends(record));
         if let Some((pos, _)) = heartbeat {
             let is_reply = |record: &Record| {
                 (record.node, record.peer) == (leader, peer) && received_kind(record.what).is_some()
             };
-            let since_reply = self.records(0, last + 1).rev().take_while(|(_, record)| !is_reply(record));
-            let after = match since_reply.filter(|(_, record)| is_to_peer(record)).count() {
+            let since_reply =
+                self.records(0, last_send_pos + 1).rev().take_while(|(_, record)| !is_reply(record));
+            let unanswered_note = match since_reply.filter(|(_, record)| is_to_peer(record)).count() {
                 0 | 1 => String::new(),
                 count => format!(" after {count} unanswered messages"),
             };
-            let text =
-                format!("{leader} stops sending to {peer}{after}, but still sends heartbeats to others");
+            let text = format!(
+                "{leader} stops sending to {peer}{unanswered_note}, but still sends heartbeats to others"
+            );
             self.blame_at(pos, "§5.3", text);
             self.add_message_losses(self.undelivered(leader.bit(), peer.bit(), pos).into_iter().collect());
         }

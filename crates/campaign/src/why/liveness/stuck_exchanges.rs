@@ -22,13 +22,13 @@ const REQUESTS: [&str; 5] = ["AppendEntries", "InstallSnapshot", "Heartbeat", "R
 
 impl Explainer<'_> {
     /// Tries each rule on each working node, until a step is blamed.
-    pub(in crate::why) fn check_stuck_exchanges(&mut self, since: usize, last: Moment) {
+    pub(in crate::why) fn check_stuck_exchanges(&mut self, since: usize, last_moment: Moment) {
         let rules = [
             Self::check_ignored_requests,
             Self::check_endless_snapshot,
             Self::check_unused_quorum,
             Self::check_denied_pre_votes,
-            Self::check_unasked_voters,
+            Self::check_unrequested_votes,
             Self::check_unreplicated_member,
             Self::check_rejected_clients,
         ];
@@ -38,8 +38,8 @@ impl Explainer<'_> {
                     .recording
                     .final_faults(node)
                     .is_some_and(|faults| !faults.paused && faults.disk == DiskState::Works)
-                    && self.backlogged_since(node, last).is_none();
-                if is_healthy && self.recording.state(node, last).up && !self.has_blame() {
+                    && self.backlogged_since(node, last_moment).is_none();
+                if is_healthy && self.recording.state(node, last_moment).up && !self.has_blame() {
                     rule(self, node, since);
                 }
             }
@@ -47,21 +47,21 @@ impl Explainer<'_> {
     }
 
     fn check_ignored_requests(&mut self, node: NodeId, since: usize) {
-        let mut waiting: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
+        let mut unanswered: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
         for (pos, record) in self.records(since, usize::MAX).filter(|(_, record)| record.node == node) {
             if let Some(name) = REQUESTS.into_iter().find(|name| receives(record, name)) {
-                waiting.entry((record.peer, name)).or_default().push(pos);
+                unanswered.entry((record.peer, name)).or_default().push(pos);
             } else if is_sent(record) && !REQUESTS.iter().any(|name| sends(record, name)) {
                 // A direct reply to one kind of request does not answer the other kinds.
                 let event = self.recording.trace().step_start(record.step).map(|(_, event)| event);
                 let answered =
                     REQUESTS.into_iter().find(|name| event.is_some_and(|event| receives(event, name)));
-                waiting.retain(|(peer, name), _| {
+                unanswered.retain(|(peer, name), _| {
                     *peer != record.peer || answered.is_some_and(|kind| kind != *name)
                 });
             }
         }
-        for ((_, name), mut positions) in waiting {
+        for ((_, name), mut positions) in unanswered {
             positions.retain(|pos| match name.ends_with("Vote") {
                 true => self.should_grant_vote(*pos),
                 false => {
@@ -84,51 +84,53 @@ impl Explainer<'_> {
         }
     }
 
-    /// A voter that times out must ask enough voters to win, in both halves of a joint configuration (§6).
-    fn check_unasked_voters(&mut self, node: NodeId, since: usize) {
-        let (recording, last) = (self.recording, self.recording.moments().len() - 1);
-        let NodeState { members, last_applied, commit_index, .. } = recording.state(node, last);
-        let Some(adopted) =
-            recording.history(node).true_since(last, |state| state.up && state.members == members)
+    /// A voter that times out must request enough votes to win, in both halves of a joint configuration
+    /// (§6).
+    fn check_unrequested_votes(&mut self, node: NodeId, since: usize) {
+        let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
+        let NodeState { members, last_applied, commit_index, .. } = recording.state(node, last_moment);
+        let Some(adopted_at) =
+            recording.history(node).true_since(last_moment, |state| state.up && state.members == members)
         else {
             return;
         };
         let node_records = || {
-            self.records(since.max(recording.trace_len(adopted)), usize::MAX)
+            self.records(since.max(recording.trace_len(adopted_at)), usize::MAX)
                 .filter(|(_, record)| record.node == node)
         };
         // Some designs do not campaign while committed entries are unapplied.
         if !is_voter_in(members, node) || last_applied < commit_index {
             return;
         }
-        let working =
-            self.node_ids().filter(|voter| recording.state(*voter, last).up && is_voter_in(members, *voter));
-        let working = working.fold(0, |set, voter| set | voter.bit());
+        let live_voters = self
+            .node_ids()
+            .filter(|voter| recording.state(*voter, last_moment).up && is_voter_in(members, *voter));
+        let live_voters = live_voters.fold(0, |set, voter| set | voter.bit());
         let rounds_of = |name| {
             node_records().filter(|(_, record)| sends(record, name)).map(|(pos, _)| pos).collect::<Vec<_>>()
         };
         let is_silent = |step| !recording.trace().step_records(step).any(|(_, record)| is_sent(record));
         let timeouts = node_records().rev().filter(|(_, record)| record.what == RecordKind::ElectionTimeout);
-        let mut silent: Vec<usize> =
+        let mut silent_timeouts: Vec<usize> =
             timeouts.take_while(|(_, record)| is_silent(record.step)).map(|(pos, _)| pos).collect();
-        silent.reverse();
+        silent_timeouts.reverse();
         for (positions, request) in [
             (rounds_of("PreVote"), "PreVote"),
             (rounds_of("RequestVote"), "RequestVote"),
-            (silent, "PreVote or RequestVote"),
+            (silent_timeouts, "PreVote or RequestVote"),
         ] {
             let Some(first) = self.first_if_persistent(&positions) else { continue };
             let sent = node_records().filter(|(pos, record)| {
                 *pos >= first && request.split(" or ").any(|name| sends(record, name))
             });
             let requested = sent.fold(node.bit(), |set, (_, record)| set | record.peer.bit());
-            if self.is_quorum(QuorumKind::Election, members, working)
-                && !self.is_quorum(QuorumKind::Election, members, requested & working)
+            if self.is_quorum(QuorumKind::Election, members, live_voters)
+                && !self.is_quorum(QuorumKind::Election, members, requested & live_voters)
                 && self.is_leaderless(recording.moment_before(first))
             {
                 let text = format!(
                     "{node} sends no {request} to {}{}, or later, so it cannot reach a quorum of {}",
-                    format_nodes(working & !requested),
+                    format_nodes(live_voters & !requested),
                     self.describe_trigger(node, recording.step_end(self.record(first).step, node)),
                     self.describe_config_at(node, first)
                 );
@@ -140,46 +142,47 @@ impl Explainer<'_> {
 
     /// A leader must replicate to every member of its configuration, including learners (thesis §4.2.1).
     fn check_unreplicated_member(&mut self, leader: NodeId, _since: usize) {
-        let (recording, last) = (self.recording, self.recording.moments().len() - 1);
-        for peer in self.peers(leader, last) {
+        let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
+        for peer in self.peers(leader, last_moment) {
             let has_peer = |state: &NodeState| {
                 state.up && state.role == Role::Leader && state.members.all_nodes() & peer.bit() != 0
             };
-            let Some(added) = recording.history(leader).true_since(last, has_peer) else { return };
-            let Some(added) = self.steps_of(leader).find(|moment| *moment >= added) else { return };
+            let Some(added_at) = recording.history(leader).true_since(last_moment, has_peer) else { return };
+            let Some(added_at) = self.steps_of(leader).find(|moment| *moment >= added_at) else { return };
             let leader_records = self
-                .records(recording.trace_len(added), usize::MAX)
+                .records(recording.trace_len(added_at), usize::MAX)
                 .filter(|(_, record)| record.node == leader);
             let leader_records: Vec<usize> = leader_records.map(|(pos, _)| pos).collect();
             let is_sent_to_peer = |pos: &usize| is_sent(self.record(*pos)) && self.record(*pos).peer == peer;
             if self.first_if_persistent(&leader_records).is_some()
                 && !leader_records.iter().any(is_sent_to_peer)
             {
-                let config = self.describe_config(leader, recording.state(leader, added).members, added);
+                let config =
+                    self.describe_config(leader, recording.state(leader, added_at).members, added_at);
                 let text = format!("{leader} leads with {config}, but sends {peer} nothing after this step");
-                return self.blame_step(leader, added, "§6", (Topic::Configuration, text));
+                return self.blame_step(leader, added_at, "§6", (Topic::Configuration, text));
             }
         }
     }
 
     /// A leader may reject clients only for a while, such as during a transfer (thesis §3.10).
     fn check_rejected_clients(&mut self, leader: NodeId, since: usize) {
-        let (recording, last) = (self.recording, self.recording.moments().len() - 1);
-        let state = recording.state(leader, last);
+        let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
+        let state = recording.state(leader, last_moment);
         let is_idle =
             |other: &NodeState| other.role == Role::Leader && other.commit_index == state.last_index;
-        let Some(idle) = recording.history(leader).true_since(last, is_idle) else { return };
+        let Some(idle_since) = recording.history(leader).true_since(last_moment, is_idle) else { return };
         let leader_records =
             |from, to| self.records(from, to).filter(move |(_, record)| record.node == leader);
-        let ended = leader_records(0, usize::MAX)
+        let transfer_end = leader_records(0, usize::MAX)
             .rfind(|(_, record)| matches!(record.event(), TraceEvent::TransferEnded { .. }));
-        let from = since.max(recording.trace_len(idle)).max(ended.map_or(0, |(pos, _)| pos));
+        let from = since.max(recording.trace_len(idle_since)).max(transfer_end.map_or(0, |(pos, _)| pos));
         let refusals: Vec<usize> = leader_records(from, usize::MAX)
             .filter(|(_, record)| record.what == RecordKind::Refused)
             .map(|(pos, _)| pos)
             .collect();
         let Some(first) = self.first_if_persistent(&refusals) else { return };
-        if let Some((pos, record)) = ended {
+        if let Some((pos, record)) = transfer_end {
             self.add_line(
                 Priority::TRANSFER_END,
                 pos,
@@ -222,11 +225,11 @@ impl Explainer<'_> {
         let rank = |node| self.last_log_ids(node, moment)[1];
         let cutoff =
             request.time.saturating_sub(recording.election_timeout_min().saturating_mul(MIN_REPEATS as u64));
-        let earlier = recording.moments().partition_point(|info| info.time < cutoff);
+        let cutoff_moment = recording.moments().partition_point(|info| info.time < cutoff);
         Term::from(request.term) >= recording.state(request.node, moment).term
             && rank(request.peer) >= rank(request.node)
-            && recording.state(request.node, earlier).life == recording.state(request.node, moment).life
-            && self.is_leaderless(earlier)
+            && recording.state(request.node, cutoff_moment).life == recording.state(request.node, moment).life
+            && self.is_leaderless(cutoff_moment)
     }
 
     /// Returns true if no node leads from this moment on.
@@ -262,48 +265,48 @@ impl Explainer<'_> {
     /// A quorum of pre-votes must start an election, and a quorum of votes must win it.
     fn check_unused_quorum(&mut self, node: NodeId, since: usize) {
         let recording = self.recording;
-        let (mut round, mut granted, mut unused) = (0, 0, Vec::new());
+        let (mut round_step, mut granted, mut unused_quorums) = (0, 0, Vec::new());
         for (pos, record) in self.records(since, usize::MAX).filter(|(_, record)| record.node == node) {
             if sends(record, "PreVote") || sends(record, "RequestVote") {
-                (round, granted) = (record.step, node.bit());
+                (round_step, granted) = (record.step, node.bit());
             } else if (receives(record, "PreVoteReply") || receives(record, "RequestVote reply"))
                 && is_granted(record)
                 && recording
                     .trace()
                     .step_start(record.cause)
-                    .is_some_and(|(_, request)| request.cause == round)
+                    .is_some_and(|(_, request)| request.cause == round_step)
             {
-                let [began, now] =
-                    [round, record.step].map(|step| recording.state(node, recording.step_end(step, node)));
-                let had_quorum = self.is_quorum(QuorumKind::Election, now.members, granted);
+                let [at_round_start, at_reply] = [round_step, record.step]
+                    .map(|step| recording.state(node, recording.step_end(step, node)));
+                let had_quorum = self.is_quorum(QuorumKind::Election, at_reply.members, granted);
                 granted |= record.peer.bit();
                 if !had_quorum
-                    && self.is_quorum(QuorumKind::Election, now.members, granted)
-                    && now == began
-                    && now.stored_term == now.term
+                    && self.is_quorum(QuorumKind::Election, at_reply.members, granted)
+                    && at_reply == at_round_start
+                    && at_reply.stored_term == at_reply.term
                 {
-                    unused.push((pos, granted));
+                    unused_quorums.push((pos, granted));
                 }
             }
         }
-        let positions: Vec<usize> = unused.iter().map(|(pos, _)| *pos).collect();
+        let positions: Vec<usize> = unused_quorums.iter().map(|(pos, _)| *pos).collect();
         if let Some(pos) = self
             .first_if_persistent(&positions)
             .filter(|pos| self.is_leaderless(recording.moment_before(*pos)))
         {
-            let (noun, next, section) = match receives(self.record(pos), "PreVoteReply") {
+            let (noun, next_action, section) = match receives(self.record(pos), "PreVoteReply") {
                 true => ("pre-votes", "start an election", "thesis §9.6"),
                 false => ("votes", "become leader", "§5.2"),
             };
-            let (moment, agreed) = (recording.moment_before(pos), unused[0].1);
+            let (moment, supporters) = (recording.moment_before(pos), unused_quorums[0].1);
             let tally = self.describe_tally(
                 QuorumKind::Election,
                 noun,
                 (node, moment),
-                self.counting_config(QuorumKind::Election, node, moment, agreed),
-                agreed,
+                self.counting_config(QuorumKind::Election, node, moment, supporters),
+                supporters,
             );
-            self.blame_at(pos, section, format!("{node} has a quorum {tally} but does not {next}"));
+            self.blame_at(pos, section, format!("{node} has a quorum {tally} but does not {next_action}"));
         }
     }
 
@@ -311,23 +314,24 @@ impl Explainer<'_> {
     fn check_endless_snapshot(&mut self, node: NodeId, since: usize) {
         let changes = self.recording.history(node).memory.changes.iter().rev();
         let mut events = changes.filter_map(|change| self.recording.step_event(node, change.moment));
-        let appended = events.find(|(_, event)| receives(event, "AppendEntries")).map_or(0, |(pos, _)| pos);
-        let later = self.records(since.max(appended), usize::MAX);
-        let chunks: Vec<usize> = later
+        let append_pos = events.find(|(_, event)| receives(event, "AppendEntries")).map_or(0, |(pos, _)| pos);
+        let later_records = self.records(since.max(append_pos), usize::MAX);
+        let chunks: Vec<usize> = later_records
             .filter(|(_, record)| record.node == node && receives(record, "InstallSnapshot"))
             .map(|(pos, _)| pos)
             .collect();
-        let mut faults: BTreeMap<NodeId, Vec<(usize, String)>> = BTreeMap::new();
+        let mut wasted_by_node: BTreeMap<NodeId, Vec<(usize, String)>> = BTreeMap::new();
         for (pos, text) in chunks.windows(2).filter_map(|pair| self.wasted_chunk(pair[0], pair[1])) {
-            faults.entry(self.record(pos).node).or_default().push((pos, text));
+            wasted_by_node.entry(self.record(pos).node).or_default().push((pos, text));
         }
-        let mut worst = faults.into_values().max_by_key(Vec::len).unwrap_or_default();
-        worst.sort();
-        let positions: Vec<usize> = worst.iter().map(|(pos, _)| *pos).collect();
+        let mut most_wasted = wasted_by_node.into_values().max_by_key(Vec::len).unwrap_or_default();
+        most_wasted.sort();
+        let positions: Vec<usize> = most_wasted.iter().map(|(pos, _)| *pos).collect();
         if self.first_if_persistent(&positions).is_some() {
             // A correct exchange may waste its first chunks, too.
-            let clearest = (MIN_REPEATS - 1..worst.len()).find(|i| self.has_fresh_reply(positions[*i]));
-            let (pos, text) = worst.swap_remove(clearest.unwrap_or(MIN_REPEATS - 1));
+            let blamed_index =
+                (MIN_REPEATS - 1..most_wasted.len()).find(|i| self.has_fresh_reply(positions[*i]));
+            let (pos, text) = most_wasted.swap_remove(blamed_index.unwrap_or(MIN_REPEATS - 1));
             self.blame_at(pos, "figure 13", text);
         }
     }
@@ -349,31 +353,32 @@ impl Explainer<'_> {
     /// Returns true if a node's commitIndex rises within a few election timeouts after this position.
     fn advances_soon(&self, node: NodeId, pos: usize) -> bool {
         let (recording, now) = (self.recording, self.recording.moment_before(pos));
-        let commit = recording.state(node, now).commit_index;
-        let limit = self
+        let commit_index = recording.state(node, now).commit_index;
+        let deadline = self
             .record(pos)
             .time
             .saturating_add(recording.election_timeout_min().saturating_mul(MIN_REPEATS as u64));
         recording
             .history(node)
-            .first_where(now, |state| state.commit_index > commit)
-            .is_some_and(|moment| recording.moments()[moment].time <= limit)
+            .first_where(now, |state| state.commit_index > commit_index)
+            .is_some_and(|moment| recording.moments()[moment].time <= deadline)
     }
 
     /// Compares two consecutive chunks. Returns the step that kept the snapshot from advancing, if any.
     fn wasted_chunk(&self, first: usize, second: usize) -> Option<(usize, String)> {
         let (trace, record) = (self.recording.trace(), self.record(first));
-        let (node, leader, sent) = (record.node, record.peer, trace.send_pos(second)?);
-        let ((index, number), (next_index, next)) = (chunk(record)?, chunk(self.record(second))?);
+        let (node, leader, send_pos) = (record.node, record.peer, trace.send_pos(second)?);
+        let ((index, number), (next_index, next_number)) =
+            (chunk_id(record)?, chunk_id(self.record(second))?);
         let is_installed =
             self.recording.state(node, self.recording.moment_before(second)).commit_index >= index.into();
-        let next_message = format_message(self.record(sent));
+        let next_message = format_message(self.record(send_pos));
         if next_index != index {
             let text = format!(
                 "{leader} sends {node} {next_message}, abandoning its unfinished snapshot at index {index}"
             );
             // A leader may start over for a follower that does not respond, or that reports having no chunks.
-            let responds = self.records(trace.send_pos(first)?, sent).any(|(_, reply)| {
+            let has_responded = self.records(trace.send_pos(first)?, send_pos).any(|(_, reply)| {
                 (reply.node, reply.peer) == (leader, node)
                     && matches!(reply.what, RecordKind::Received(_))
                     && !matches!(reply.event().payload(), Some(Payload::Other { index: 1.., count: 0 }))
@@ -381,9 +386,10 @@ impl Explainer<'_> {
                         .step_start(reply.cause)
                         .is_some_and(|(_, event)| receives(event, "InstallSnapshot"))
             });
-            return (responds && !is_installed && !self.advances_soon(node, sent)).then_some((sent, text));
+            return (has_responded && !is_installed && !self.advances_soon(node, send_pos))
+                .then_some((send_pos, text));
         }
-        let (arrival, reply) = self.records(first, sent).find(|(_, reply)| {
+        let (arrival, reply) = self.records(first, send_pos).find(|(_, reply)| {
             (reply.node, reply.cause) == (leader, record.step)
                 && matches!(reply.what, RecordKind::Received(_))
         })?;
@@ -391,7 +397,7 @@ impl Explainer<'_> {
             Some(Payload::Other { count, .. }) => count >= number,
             _ => is_granted(reply) && reply.event().log_index() >= index.into(),
         };
-        (next <= number).then(|| match is_accepted {
+        (next_number <= number).then(|| match is_accepted {
             true => (
                 arrival,
                 format!("{leader} does not advance{}: it next sends {next_message}", format_trigger(reply)),
@@ -402,7 +408,7 @@ impl Explainer<'_> {
 }
 
 /// The snapshot index and the chunk number of an InstallSnapshot.
-fn chunk(record: &Record) -> Option<(u32, u32)> {
+fn chunk_id(record: &Record) -> Option<(u32, u32)> {
     let Payload::InstallSnapshot { last_index, piece } = record.event().payload()? else { return None };
     Some((last_index, piece))
 }

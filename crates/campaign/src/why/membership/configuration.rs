@@ -20,22 +20,26 @@ impl Explainer<'_> {
         noun: &str,
         (node, moment): (NodeId, Moment),
         members: Membership,
-        agreed: u64,
+        supporters: u64,
     ) -> String {
         let is_default = members == Membership::of_first(self.recording.nodes().into());
-        let names = comma_separated(agreed);
+        let names = comma_separated(supporters);
         let config = || self.describe_config(node, members, moment);
-        match (self.is_quorum(quorum, members, agreed), is_default) {
+        match (self.is_quorum(quorum, members, supporters), is_default) {
             (true, true) => format!("({noun}: {names})"),
             (true, false) => format!("({noun}: {names}; {})", config()),
-            (false, _) if agreed == 0 => format!("with no {noun}"),
+            (false, _) if supporters == 0 => format!("with no {noun}"),
             (false, true) => {
-                format!("with only {} of {} {noun} ({names})", agreed.count_ones(), self.recording.nodes())
+                format!(
+                    "with only {} of {} {noun} ({names})",
+                    supporters.count_ones(),
+                    self.recording.nodes()
+                )
             }
             (false, false) => {
                 format!(
                     "without a quorum ({noun}: {names}; {}; {})",
-                    format_shortfall(members, agreed),
+                    format_shortfall(members, supporters),
                     config()
                 )
             }
@@ -43,17 +47,17 @@ impl Explainer<'_> {
     }
 
     /// The configuration in which a node was elected, or committed, in the step that ended at this moment. A
-    /// configuration that the step adopted counts only if it makes `agreed` a quorum.
+    /// configuration that the step adopted counts only if it makes `supporters` a quorum.
     pub(in crate::why) fn deciding_config(
         &self,
         quorum: QuorumKind,
         node: NodeId,
         moment: Moment,
-        agreed: u64,
+        supporters: u64,
     ) -> Membership {
-        let members = self.counting_config(quorum, node, moment, agreed);
+        let members = self.counting_config(quorum, node, moment, supporters);
         self.config_before_step(node, moment)
-            .filter(|_| !self.is_quorum(quorum, members, agreed))
+            .filter(|_| !self.is_quorum(quorum, members, supporters))
             .unwrap_or(members)
     }
 
@@ -64,16 +68,18 @@ impl Explainer<'_> {
         node: NodeId,
         index: Index,
         moment: Moment,
-        copies: u64,
+        replica_set: u64,
     ) -> Membership {
         let before = moment.saturating_sub(1);
-        let [old, new] = [before, moment].map(|moment| self.recording.state(node, moment).commit_index);
+        let [old_commit, new_commit] =
+            [before, moment].map(|moment| self.recording.state(node, moment).commit_index);
         let pending =
-            self.config_entries(node, before).into_iter().find(|(entry_index, _)| *entry_index > old);
-        let precedes = pending.is_some_and(|(entry_index, _)| (index..=new).contains(&entry_index));
+            self.config_entries(node, before).into_iter().find(|(entry_index, _)| *entry_index > old_commit);
+        let precedes_config =
+            pending.is_some_and(|(entry_index, _)| (index..=new_commit).contains(&entry_index));
         self.config_before_step(node, moment)
-            .filter(|_| precedes)
-            .unwrap_or_else(|| self.deciding_config(QuorumKind::Commit, node, moment, copies))
+            .filter(|_| precedes_config)
+            .unwrap_or_else(|| self.deciding_config(QuorumKind::Commit, node, moment, replica_set))
     }
 
     /// The node's configuration at the start of a step. `None` for a restart or an admin request, which
@@ -91,9 +97,11 @@ impl Explainer<'_> {
         members: Membership,
         moment: Moment,
     ) -> String {
-        let covered = self.recording.state(node, moment).covered;
+        let snapshot_index = self.recording.state(node, moment).covered;
         match self.config_source(node, members, moment) {
-            Some(index) if index <= covered => format!("{members} from its snapshot at index {covered}"),
+            Some(index) if index <= snapshot_index => {
+                format!("{members} from its snapshot at index {snapshot_index}")
+            }
             Some(index) => format!("{members} from entry {index}"),
             None if members.all_nodes() == 0 => "an empty configuration".to_owned(),
             None if self.is_initial(members) => format!("initial {members}"),
@@ -101,21 +109,23 @@ impl Explainer<'_> {
         }
     }
 
-    /// Says that a node is not a voter, and in which configuration.
+    /// Describes the configuration in which a node is not a voter.
     pub(in crate::why) fn describe_non_voter(&self, node: NodeId, moment: Moment) -> String {
         let members = self.recording.state(node, moment).members;
-        let unused = self.latest_config(node, Index::MAX, moment).filter(|(_, latest)| *latest != members);
-        let unused = unused.map(|(index, latest)| format!("; it has not adopted entry {index} ({latest})"));
+        let unadopted = self.latest_config(node, Index::MAX, moment).filter(|(_, latest)| *latest != members);
+        let unadopted =
+            unadopted.map(|(index, latest)| format!("; it has not adopted entry {index} ({latest})"));
         let config = self.describe_config(node, members, moment);
-        format!("{node} is not a voter in its own configuration: {config}{}", unused.unwrap_or_default())
+        format!("{node} is not a voter in its own configuration: {config}{}", unadopted.unwrap_or_default())
     }
 
     /// The entry that a node took a configuration from. The same configuration may occur more than once.
     fn config_source(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
         let configs = self.config_entries(node, moment);
-        let commit = self.recording.state(node, moment).commit_index;
-        let mut equal = configs.iter().rev().filter(|(_, other)| *other == members).map(|(index, _)| *index);
-        equal.find(|index| *index <= commit || self.adopts_on_append() || !self.is_initial(members))
+        let commit_index = self.recording.state(node, moment).commit_index;
+        let mut matching =
+            configs.iter().rev().filter(|(_, other)| *other == members).map(|(index, _)| *index);
+        matching.find(|index| *index <= commit_index || self.adopts_on_append() || !self.is_initial(members))
     }
 
     /// Returns true if a node began the run with this configuration.
@@ -137,10 +147,10 @@ impl Explainer<'_> {
     pub(in crate::why) fn latest_config(
         &self,
         node: NodeId,
-        last: Index,
+        max_index: Index,
         moment: Moment,
     ) -> Option<(Index, Membership)> {
-        self.config_entries(node, moment).into_iter().rfind(|(index, _)| *index <= last)
+        self.config_entries(node, moment).into_iter().rfind(|(index, _)| *index <= max_index)
     }
 
     /// Explains the configuration in which a node counted a quorum in the step that ended at this moment.
@@ -150,7 +160,7 @@ impl Explainer<'_> {
         node: NodeId,
         moment: Moment,
         members: Membership,
-        agreed: u64,
+        supporters: u64,
     ) {
         let before = moment.saturating_sub(1);
         self.configs_to_check.push((node, before));
@@ -176,15 +186,15 @@ impl Explainer<'_> {
         );
         // A design that adopts configurations when it applies them may lag by one entry. A second entry
         // proves that the first is committed.
-        if let [.., (previous, committed), _] = configs[..]
-            && !self.is_quorum(quorum, committed, agreed)
-            && !self.is_quorum(quorum, latest, agreed)
-            && self.config_source(node, members, before).is_none_or(|source| source < previous)
+        if let [.., (previous_index, previous_config), _] = configs[..]
+            && !self.is_quorum(quorum, previous_config, supporters)
+            && !self.is_quorum(quorum, latest, supporters)
+            && self.config_source(node, members, before).is_none_or(|source| source < previous_index)
         {
             self.add_restart(node, self.recording.trace_len(moment));
             let text = format!(
-                "{text}, and neither entry {previous} nor entry {index} makes {} a quorum",
-                format_nodes(agreed)
+                "{text}, and neither entry {previous_index} nor entry {index} makes {} a quorum",
+                format_nodes(supporters)
             );
             self.stale_config_quorum.get_or_insert((node, moment, text));
         }
@@ -206,20 +216,20 @@ impl Explainer<'_> {
         else {
             return;
         };
-        let commit = recording.state(node, moment).commit_index;
-        let pending = self.latest_config(node, index - 1, moment).filter(|(earlier, old)| {
-            let kept = [(members.outgoing, members.voters), (0, members.outgoing)];
-            *earlier > commit && !kept.contains(&(old.outgoing, old.voters))
+        let commit_index = recording.state(node, moment).commit_index;
+        let pending = self.latest_config(node, index - 1, moment).filter(|(pending_index, old)| {
+            let continuations = [(members.outgoing, members.voters), (0, members.outgoing)];
+            *pending_index > commit_index && !continuations.contains(&(old.outgoing, old.voters))
         });
         let text = format!("{node} appends entry {index} ({members})");
         match pending.filter(|_| !recording.evidence(Property::OneChangeAtATime).is_empty()) {
-            Some((earlier, old)) => {
+            Some((pending_index, old)) => {
                 let text = format!(
-                    "{text} before the previous configuration, entry {earlier} ({old}), is committed \
-                     (commitIndex {commit})"
+                    "{text} before the previous configuration, entry {pending_index} ({old}), is committed \
+                     (commitIndex {commit_index})"
                 );
                 self.blame_step(node, moment, "thesis §4.1", (Topic::Log, text));
-                self.add_config_append(node, earlier, moment);
+                self.add_config_append(node, pending_index, moment);
             }
             None => self.add_step_line(
                 Priority::CONFIGURATION_ENTRY,

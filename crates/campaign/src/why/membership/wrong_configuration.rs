@@ -27,11 +27,11 @@ impl Explainer<'_> {
             self.recording.history(node).memory.changes.iter().any(|change| {
                 let [old, new] = self.states_around(node, change.moment);
                 let is_new = old.up && old.members != new.members && new.role == Role::Follower;
-                let first = || {
+                let config_index = || {
                     let mut configs = self.config_entries(node, change.moment).into_iter();
                     configs.find(|(_, members)| *members == new.members).map_or(0, |(index, _)| index)
                 };
-                is_new && !self.is_initial(new.members) && first() > new.commit_index
+                is_new && !self.is_initial(new.members) && config_index() > new.commit_index
             })
         };
         *self.adopts_on_append_cache.get_or_init(|| self.node_ids().any(adopts))
@@ -66,10 +66,10 @@ impl Explainer<'_> {
     /// The step since which the node has had the wrong configuration that it has at this moment.
     fn misconfigured_since(&self, node: NodeId, moment: Moment) -> Option<Moment> {
         let members = self.recording.state(node, moment).members;
-        let mut checked = None;
+        let mut last_checked = None;
         let bad_steps = self.steps_of(node).rev().skip_while(|step| *step > moment).take_while(|step| {
             let state = self.recording.state(node, *step);
-            checked.replace(state) == Some(state)
+            last_checked.replace(state) == Some(state)
                 || state.members == members && self.is_misconfigured(node, *step)
         });
         bad_steps.last()
@@ -84,18 +84,18 @@ impl Explainer<'_> {
         }
         let state = self.recording.state(node, since);
         let latest = self.latest_config(node, Index::MAX, since);
-        let instead = latest.map_or(" instead of the initial one".to_owned(), |(index, members)| {
+        let instead_note = latest.map_or(" instead of the initial one".to_owned(), |(index, members)| {
             self.add_config_append(node, index, since);
             format!(" instead of entry {index} ({members})")
         });
         let config = config_text(state.members);
-        let text = format!("{node} uses {config}{instead}{}", self.describe_trigger(node, since));
+        let text = format!("{node} uses {config}{instead_note}{}", self.describe_trigger(node, since));
         let origin = self.snapshot_origin(node, state.covered, self.recording.trace_len(since));
         match origin.filter(|_| self.is_from_snapshot(node, since)) {
             Some(origin) => {
                 self.add_line(Priority::WRONG_CONFIGURATION, pos, "§7", (Topic::Configuration, text));
                 let text = format!(
-                    "{} takes a snapshot at index {} that yields {config}{instead}",
+                    "{} takes a snapshot at index {} that yields {config}{instead_note}",
                     self.record(origin).node,
                     state.covered
                 );
@@ -120,9 +120,9 @@ impl Explainer<'_> {
             return stored == new.members;
         }
         // The format is unknown. The snapshot is the source unless ignoring it gives the same result.
-        let kept = if is_restart { self.initial_config(node) } else { old.members };
+        let without_snapshot = if is_restart { self.initial_config(node) } else { old.members };
         metadata.is_empty() && new.members.all_nodes() == 0
-            || new.members != kept && (is_restart || old.covered != new.covered)
+            || new.members != without_snapshot && (is_restart || old.covered != new.covered)
     }
 
     /// The state of a node before and after a step. Other moments pass while a step waits for its disk.
@@ -131,17 +131,17 @@ impl Explainer<'_> {
             .recording
             .step_event(node, moment)
             .map_or(moment, |(pos, _)| self.recording.moment_before(pos));
-        [before, moment].map(|when| self.recording.state(node, when))
+        [before, moment].map(|at| self.recording.state(node, at))
     }
 
     /// The position at which the snapshot that a node has was taken, by this node or another.
     fn snapshot_origin(&self, node: NodeId, index: Index, until: usize) -> Option<usize> {
-        let (pos, wrote) = self.records(0, until).rfind(|(_, record)| {
+        let (pos, write) = self.records(0, until).rfind(|(_, record)| {
             record.node == node
                 && record.what == RecordKind::WroteSnapshot
                 && record.event().log_index() == index
         })?;
-        match self.recording.trace().step_start(wrote.step)? {
+        match self.recording.trace().step_start(write.step)? {
             (arrival, event) if event.what == RecordKind::Received(Kind::InstallSnapshot) => {
                 self.snapshot_origin(event.peer, index, arrival)
             }

@@ -8,7 +8,7 @@ mod stuck_read;
 use crate::recording::indexed_trace::received_kind;
 use crate::why::explainer::{Claim, Explainer, Topic};
 use crate::why::format::{
-    format_message, format_nodes, format_shortfall, format_trigger, is_voter_in, message_name, millis,
+    format_message, format_millis, format_nodes, format_shortfall, format_trigger, is_voter_in, message_name,
     ordinal,
 };
 use crate::why::priority::Priority;
@@ -20,12 +20,12 @@ use whitewater_sim::admin_requests::AdminEvent;
 use whitewater_sim::scene::Leases;
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// A reply that confirms a leader.
+/// A reply that confirms the leadership of its receiver.
 #[derive(Clone, Copy)]
 struct Confirmation {
     peer: NodeId,
     /// The position at which the leader sent the request, if it is known.
-    requested: Option<usize>,
+    request_pos: Option<usize>,
     arrival: usize,
 }
 
@@ -37,8 +37,8 @@ impl Explainer<'_> {
         let state = recording.state(node, before);
         let text =
             format!("{node} serves read {command}{} at index {index}", self.describe_operation(command));
-        let received = self.read_arrival(command, pos);
-        // It may have committed its first entry and replied in one step.
+        let read_pos = self.read_arrival(command, pos);
+        // The leader may commit its first entry and reply in the same step, so check both ends of it.
         let has_committed = [before, recording.step_end(reply.step, node)].into_iter().any(|moment| {
             recording.term_at(node, recording.state(node, moment).commit_index, moment) == Some(state.term)
         });
@@ -46,17 +46,18 @@ impl Explainer<'_> {
             self.enqueue(Claim::Led(node, state.term));
         }
         if state.role != Role::Leader {
-            self.explain_follower_read(received, pos, &text);
+            self.explain_follower_read(read_pos, pos, &text);
         } else if has_committed {
             self.explain_leader_read(command, pos, text);
         } else {
-            let confirmed = if self.is_confirmed(received, pos) { "" } else { ", with no quorum check and" };
-            let text = format!("{text}{confirmed} before committing any entry in term {}", state.term);
+            let quorum_note =
+                if self.is_confirmed(read_pos, pos) { "" } else { ", with no quorum check and" };
+            let text = format!("{text}{quorum_note} before committing any entry in term {}", state.term);
             self.blame_at(pos, self.read_section(), (Topic::Read, text));
         }
-        let newer =
+        let newer_leaders =
             self.leaders(before).into_iter().filter(|(other, term)| *other != node && *term > state.term);
-        newer.for_each(|(other, term)| self.enqueue(Claim::Led(other, term)));
+        newer_leaders.for_each(|(other, term)| self.enqueue(Claim::Led(other, term)));
     }
 
     /// The paper and the thesis both have the rules for reads. Returns the section that the heading cites.
@@ -69,13 +70,13 @@ impl Explainer<'_> {
         let Record { node, step, .. } = *self.record(pos);
         let before = self.recording.moment_before(pos);
         let term = self.recording.state(node, before).term;
-        let received = self.read_arrival(command, pos);
-        if self.record(received).step != step {
-            self.add_line(Priority::READ_REQUEST, received, "", format!("{node} receives read {command}"));
+        let read_pos = self.read_arrival(command, pos);
+        if self.record(read_pos).step != step {
+            self.add_line(Priority::READ_REQUEST, read_pos, "", format!("{node} receives read {command}"));
         }
         self.configs_to_check.push((node, before));
         let commit_at_arrival =
-            self.recording.state(node, self.recording.moment_before(received)).commit_index;
+            self.recording.state(node, self.recording.moment_before(read_pos)).commit_index;
         let index = self.record(pos).event().log_index();
         if index < commit_at_arrival {
             let text =
@@ -88,16 +89,16 @@ impl Explainer<'_> {
             let text = format!("{text}, which precedes its first entry of term {term}");
             return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
         }
-        if !self.is_confirmed(received, pos) {
-            let renewed = self.report_last_quorum(pos, received);
-            self.report_partial_quorum(received, renewed, pos);
+        if !self.is_confirmed(read_pos, pos) {
+            let renewal_pos = self.report_last_quorum(pos, read_pos);
+            self.report_partial_quorum(read_pos, renewal_pos, pos);
             // A lease read does not wait, so a read that is served on a reply relied on that reply.
             let event = self
                 .recording
                 .trace()
                 .step_start(step)
                 .filter(|(_, event)| received_kind(event.what).is_some());
-            let is_stale = self.node_ids().any(|other| self.highest_commit(other, received) > index);
+            let is_stale = self.node_ids().any(|other| self.highest_commit(other, read_pos) > index);
             if let Some((_, reply)) = event.filter(|_| is_stale) {
                 let text = format!(
                     "{text}{}, before a quorum has answered any message sent after the read arrived",
@@ -105,12 +106,12 @@ impl Explainer<'_> {
                 );
                 return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
             }
-            if self.check_false_confirmations(renewed.unwrap_or(received), pos, term) {
+            if self.check_false_confirmations(renewal_pos.unwrap_or(read_pos), pos, term) {
                 return self.add_line(Priority::SERVED_READ, pos, "", (Topic::Read, text));
             }
-            return self.explain_unconfirmed_read(pos, renewed, &text);
+            return self.explain_unconfirmed_read(pos, renewal_pos, &text);
         }
-        self.check_false_confirmations(received, pos, term);
+        self.check_false_confirmations(read_pos, pos, term);
         self.add_line(Priority::SERVED_READ, pos, "§8", (Topic::Read, text + " after a quorum check"));
     }
 
@@ -118,17 +119,17 @@ impl Explainer<'_> {
     fn check_false_confirmations(&mut self, since: usize, pos: usize, term: Term) -> bool {
         let node = self.record(pos).node;
         for Confirmation { peer, arrival, .. } in self.confirmations(since, pos) {
-            let Some(sent) = self.recording.trace().send_pos(arrival) else { continue };
-            let peer_term = self.recording.state(peer, self.recording.moment_before(sent)).term;
-            let event = self.recording.trace().step_start(self.record(sent).step);
+            let Some(send_pos) = self.recording.trace().send_pos(arrival) else { continue };
+            let peer_term = self.recording.state(peer, self.recording.moment_before(send_pos)).term;
+            let event = self.recording.trace().step_start(self.record(send_pos).step);
             let is_direct =
                 event.is_some_and(|(_, event)| event.peer == node && event.event().message().is_some());
-            if peer_term > term && is_direct && self.record(sent).granted() != Some(false) {
+            if peer_term > term && is_direct && self.record(send_pos).granted() != Some(false) {
                 let text = format!(
                     "{peer} confirms {node} as leader with a {}, although it is in term {peer_term}",
-                    format_message(self.record(sent))
+                    format_message(self.record(send_pos))
                 );
-                self.blame_at(sent, "§5.1", text);
+                self.blame_at(send_pos, "§5.1", text);
                 return true;
             }
         }
@@ -143,89 +144,98 @@ impl Explainer<'_> {
     }
 
     /// Reports the replies that could confirm a read or renew a lease, if there are some but no quorum.
-    fn report_partial_quorum(&mut self, received: usize, renewed: Option<usize>, pos: usize) {
+    fn report_partial_quorum(&mut self, read_pos: usize, renewal_pos: Option<usize>, pos: usize) {
         let (node, moment) = (self.record(pos).node, self.recording.moment_before(pos));
-        let (first, origin) = match (self.recording.leases(), renewed) {
-            (Leases::Off, _) => (self.record(received).step, "since the read arrived".to_owned()),
-            (_, Some(sent)) => (self.record(sent).step + 1, format!("after step {}", self.record(sent).step)),
+        let (first_step, origin) = match (self.recording.leases(), renewal_pos) {
+            (Leases::Off, _) => (self.record(read_pos).step, "since the read arrived".to_owned()),
+            (_, Some(send_pos)) => {
+                (self.record(send_pos).step + 1, format!("after step {}", self.record(send_pos).step))
+            }
             (_, None) => (0, "in this term".to_owned()),
         };
-        let mut replies = self.confirmations(renewed.unwrap_or(0), pos);
-        replies.retain(|reply| reply.requested.is_some_and(|sent| self.record(sent).step >= first));
-        let heard = replies.iter().fold(node.bit(), |set, reply| set | reply.peer.bit());
-        let members = self.counting_config(QuorumKind::Read, node, moment, heard);
+        let mut replies = self.confirmations(renewal_pos.unwrap_or(0), pos);
+        replies.retain(|reply| {
+            reply.request_pos.is_some_and(|send_pos| self.record(send_pos).step >= first_step)
+        });
+        let responders = replies.iter().fold(node.bit(), |set, reply| set | reply.peer.bit());
+        let members = self.counting_config(QuorumKind::Read, node, moment, responders);
         // A system that has a message for quorum checks probably counts only the replies to it.
         let kind_of = |reply: &Confirmation| self.record(reply.arrival).what;
-        let last = replies
+        let last_reply = replies
             .iter()
             .max_by_key(|reply| kind_of(reply) != RecordKind::Received(Kind::AppendEntriesReply));
-        let Some(last) = last.filter(|_| !self.is_quorum(QuorumKind::Read, members, heard)) else { return };
+        let Some(last_reply) = last_reply.filter(|_| !self.is_quorum(QuorumKind::Read, members, responders))
+        else {
+            return;
+        };
         let duplicate_note = match replies
             .iter()
-            .filter(|reply| (reply.peer, kind_of(reply)) == (last.peer, kind_of(last)))
+            .filter(|reply| (reply.peer, kind_of(reply)) == (last_reply.peer, kind_of(last_reply)))
             .count()
         {
             1 => String::new(),
             count => format!(
                 " again ({} {}; a node counts once)",
                 ordinal(count as u32),
-                message_name(self.record(last.arrival))
+                message_name(self.record(last_reply.arrival))
             ),
         };
         let text = format!(
             "{node} hears from {}{duplicate_note}, but only {} answered messages sent {origin}: no quorum \
              (with {node}, {}; {})",
-            last.peer,
-            format_nodes(heard & !node.bit()),
-            format_shortfall(members, heard),
+            last_reply.peer,
+            format_nodes(responders & !node.bit()),
+            format_shortfall(members, responders),
             self.describe_config(node, members, moment)
         );
-        self.add_line(Priority::PARTIAL_READ_QUORUM, last.arrival, "", (Topic::Configuration, text));
+        self.add_line(Priority::PARTIAL_READ_QUORUM, last_reply.arrival, "", (Topic::Configuration, text));
     }
 
     /// Reports the newest quorum of replies that a leader had when it served the read that arrived at
-    /// `received`. Returns the position at which it sent the oldest message that they answer.
-    fn report_last_quorum(&mut self, pos: usize, received: usize) -> Option<usize> {
+    /// `read_pos`. Returns the position at which it sent the oldest message that they answer.
+    fn report_last_quorum(&mut self, pos: usize, read_pos: usize) -> Option<usize> {
         let node = self.record(pos).node;
         let members = self.recording.state(node, self.recording.moment_before(pos)).members;
-        let mut heard = node.bit();
+        let mut responders = node.bit();
         let mut replies = self.confirmations(0, pos);
-        if let Some(&Confirmation { peer, requested: Some(sent), arrival }) = replies.last()
-            && sent < received
-            && received < arrival
+        if let Some(&Confirmation { peer, request_pos: Some(send_pos), arrival }) = replies.last()
+            && send_pos < read_pos
+            && read_pos < arrival
         {
             let text = format!(
                 "{node} receives {peer}'s reply to a message sent in step {}, before the read arrived",
-                self.record(sent).step
+                self.record(send_pos).step
             );
             self.add_line(Priority::READ_MESSAGE, arrival, "", (Topic::Start, text));
         }
-        replies.sort_by_key(|reply| reply.requested.unwrap_or(reply.arrival));
+        replies.sort_by_key(|reply| reply.request_pos.unwrap_or(reply.arrival));
         let mut counted = Vec::new();
         let oldest = replies.into_iter().rev().find(|reply| {
-            if heard & reply.peer.bit() == 0 && is_voter_in(members, reply.peer) {
+            if responders & reply.peer.bit() == 0 && is_voter_in(members, reply.peer) {
                 counted.push(*reply);
             }
-            heard |= reply.peer.bit();
-            self.is_quorum(QuorumKind::Read, members, heard)
+            responders |= reply.peer.bit();
+            self.is_quorum(QuorumKind::Read, members, responders)
         })?;
         // The reply to the oldest message need not be the one that completes the quorum.
-        let Confirmation { peer, requested, arrival } =
+        let Confirmation { peer, request_pos, arrival } =
             counted.into_iter().max_by_key(|reply| reply.arrival).unwrap_or(oldest);
-        let age = |sent| millis(self.record(arrival).time - self.record(sent).time);
-        let mut text = match requested {
-            Some(sent) => format!(
+        let age = |send_pos| format_millis(self.record(arrival).time - self.record(send_pos).time);
+        let mut text = match request_pos {
+            Some(send_pos) => format!(
                 "{node} last hears from a quorum: {peer} replies to a message sent {} earlier",
-                age(sent)
+                age(send_pos)
             ),
             None => format!("{node} last hears from a quorum"),
         };
-        let step = |sent: usize| self.record(sent).step;
-        if let Some(sent) = oldest.requested.filter(|sent| Some(step(*sent)) != requested.map(step)) {
-            text += &format!("; {} answered one sent {} earlier", oldest.peer, age(sent));
+        let step = |send_pos: usize| self.record(send_pos).step;
+        if let Some(send_pos) =
+            oldest.request_pos.filter(|send_pos| Some(step(*send_pos)) != request_pos.map(step))
+        {
+            text += &format!("; {} answered one sent {} earlier", oldest.peer, age(send_pos));
         }
         self.add_line(Priority::LAST_QUORUM_CONTACT, arrival, "", (Topic::Start, text));
-        Some(oldest.requested.unwrap_or(oldest.arrival))
+        Some(oldest.request_pos.unwrap_or(oldest.arrival))
     }
 
     /// The position at which a read last reached the node that serves it at `pos`.
@@ -241,14 +251,14 @@ impl Explainer<'_> {
     pub(super) fn is_confirmed(&self, since: usize, pos: usize) -> bool {
         let Record { node, step, .. } = *self.record(pos);
         let replies = self.confirmations(since, pos).into_iter();
-        let fresh = replies.filter(|reply| reply.requested.is_none_or(|sent| sent >= since));
-        let heard = fresh.fold(node.bit(), |set, reply| set | reply.peer.bit());
+        let fresh = replies.filter(|reply| reply.request_pos.is_none_or(|send_pos| send_pos >= since));
+        let responders = fresh.fold(node.bit(), |set, reply| set | reply.peer.bit());
         let members =
-            self.counting_config(QuorumKind::Read, node, self.recording.step_end(step, node), heard);
-        self.is_quorum(QuorumKind::Read, members, heard)
+            self.counting_config(QuorumKind::Read, node, self.recording.step_end(step, node), responders);
+        self.is_quorum(QuorumKind::Read, members, responders)
     }
 
-    /// The replies in its own term that the leader that serves a read at `pos` has received since `since`.
+    /// The current-term replies that the leader serving the read at `pos` has received since `since`.
     fn confirmations(&self, since: usize, pos: usize) -> Vec<Confirmation> {
         let (trace, node) = (self.recording.trace(), self.record(pos).node);
         let term = self.recording.state(node, self.recording.moment_before(pos)).term;
@@ -259,7 +269,7 @@ impl Explainer<'_> {
                     .is_some_and(|(_, cause)| cause.what == RecordKind::Requested)
         };
         let confirms = |record: &Record| {
-            let is_other = |kind: Kind| {
+            let is_custom_reply = |kind: Kind| {
                 matches!(kind, Kind::Named(_))
                     && !kind.standard_name().starts_with("PreVote")
                     && kind.standard_name() != "ReadIndex"
@@ -267,14 +277,15 @@ impl Explainer<'_> {
                     && !is_forwarded(record)
             };
             let is_reply = received_kind(record.what)
-                .is_some_and(|kind| kind == Kind::AppendEntriesReply || is_other(kind));
+                .is_some_and(|kind| kind == Kind::AppendEntriesReply || is_custom_reply(kind));
             record.node == node && is_reply && Term::from(record.term) == term
         };
         let confirmation = |(arrival, record): (usize, &Record)| {
-            let event = trace.send_pos(arrival).and_then(|sent| trace.step_start(self.record(sent).step));
-            let requested =
+            let event =
+                trace.send_pos(arrival).and_then(|send_pos| trace.step_start(self.record(send_pos).step));
+            let request_pos =
                 event.filter(|(_, event)| event.peer == node).and_then(|(pos, _)| trace.send_pos(pos));
-            Confirmation { peer: record.peer, requested, arrival }
+            Confirmation { peer: record.peer, request_pos, arrival }
         };
         self.records(since, pos + 1).filter(|(_, record)| confirms(record)).map(confirmation).collect()
     }

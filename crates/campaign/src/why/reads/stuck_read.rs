@@ -36,21 +36,22 @@ impl Explainer<'_> {
             );
         };
         let request = self.record(arrival_pos);
-        if let Some(replied) = self.read_index_reply_pos(arrival_pos, usize::MAX).filter(|_| !is_leader) {
-            let mut later = self.records(replied, usize::MAX).map(|(pos, _)| pos);
-            let arrival =
-                later.find(|pos| self.recording.trace().send_pos(*pos) == Some(replied)).unwrap_or(pos);
+        if let Some(reply_pos) = self.read_index_reply_pos(arrival_pos, usize::MAX).filter(|_| !is_leader) {
+            let mut later_positions = self.records(reply_pos, usize::MAX).map(|(pos, _)| pos);
+            let arrival = later_positions
+                .find(|pos| self.recording.trace().send_pos(*pos) == Some(reply_pos))
+                .unwrap_or(pos);
             let text =
                 format!("{node} does not serve read {read}{} or later", format_trigger(self.record(arrival)));
             return self.blame_at(arrival, READ_SECTION, text);
         }
-        let subject =
+        let read_text =
             if is_leader { format!("read {read}") } else { format!("{node}'s {}", message_name(request)) };
-        self.check_unanswered_read(arrival_pos, &subject);
+        self.check_unanswered_read(arrival_pos, &read_text);
     }
 
     /// A leader must start a quorum check for a read, and reply when it succeeds.
-    fn check_unanswered_read(&mut self, arrival_pos: usize, subject: &str) {
+    fn check_unanswered_read(&mut self, arrival_pos: usize, read_text: &str) {
         let Record { node, step, .. } = *self.record(arrival_pos);
         let mut replies = self.records(arrival_pos, usize::MAX).filter(|(_, reply)| {
             let request = || self.recording.trace().step_start(reply.cause).map(|(_, request)| request.cause);
@@ -60,7 +61,7 @@ impl Explainer<'_> {
             self.blame_at(
                 pos,
                 READ_SECTION,
-                format!("{node} has heard from a quorum but never answers {subject}"),
+                format!("{node} has heard from a quorum but never answers {read_text}"),
             );
         } else if !self
             .recording
@@ -68,13 +69,13 @@ impl Explainer<'_> {
             .step_records(step)
             .any(|(_, record)| matches!(record.what, RecordKind::Sent(_)))
         {
-            if let Some(round) = self.pending_quorum_check(arrival_pos) {
-                return self.check_quorum_check_retry(round, arrival_pos, subject);
+            if let Some(round_pos) = self.pending_quorum_check(arrival_pos) {
+                return self.check_quorum_check_retry(round_pos, arrival_pos, read_text);
             }
             self.blame_at(
                 arrival_pos,
                 READ_SECTION,
-                format!("{node} starts no quorum check for {subject} and never answers it"),
+                format!("{node} starts no quorum check for {read_text} and never answers it"),
             );
         }
     }
@@ -88,21 +89,21 @@ impl Explainer<'_> {
             let records = self.records(from, arrival_pos);
             records.filter(move |(_, other)| other.node == node && Term::from(other.term) == state.term)
         };
-        let (round, sent) = node_records(0).rfind(|(_, record)| sends(record, "Heartbeat"))?;
-        let replies = node_records(round).filter(|(_, reply)| {
+        let (round_pos, heartbeat) = node_records(0).rfind(|(_, record)| sends(record, "Heartbeat"))?;
+        let replies = node_records(round_pos).filter(|(_, reply)| {
             let request = || self.recording.trace().step_start(reply.cause).map(|(_, request)| request.cause);
-            receives(reply, "HeartbeatReply") && request() == Some(sent.step)
+            receives(reply, "HeartbeatReply") && request() == Some(heartbeat.step)
         });
-        let heard = replies.fold(node.bit(), |set, (_, reply)| set | reply.peer.bit());
-        (!self.is_quorum(QuorumKind::Commit, state.members, heard)).then_some(round)
+        let responders = replies.fold(node.bit(), |set, (_, reply)| set | reply.peer.bit());
+        (!self.is_quorum(QuorumKind::Commit, state.members, responders)).then_some(round_pos)
     }
 
     /// Messages may be lost, so a leader must repeat a quorum check that a read waits for.
-    fn check_quorum_check_retry(&mut self, round: usize, arrival_pos: usize, subject: &str) {
-        let (trace, Record { node, step, .. }) = (self.recording.trace(), *self.record(round));
-        let text = format!("{node} sends a Heartbeat that no quorum has answered when {subject} arrives");
-        self.add_line(Priority::REQUEST_OBSTACLE, round, READ_SECTION, text);
-        let mut later = self
+    fn check_quorum_check_retry(&mut self, round_pos: usize, arrival_pos: usize, read_text: &str) {
+        let (trace, Record { node, step, .. }) = (self.recording.trace(), *self.record(round_pos));
+        let text = format!("{node} sends a Heartbeat that no quorum has answered when {read_text} arrives");
+        self.add_line(Priority::REQUEST_OBSTACLE, round_pos, READ_SECTION, text);
+        let mut later_records = self
             .records(arrival_pos, usize::MAX)
             .filter(|(_, record)| record.node == node)
             .take_while(|(_, record)| !matches!(record.what, RecordKind::Became(_) | RecordKind::Crashed));
@@ -111,14 +112,14 @@ impl Explainer<'_> {
             record.what == RecordKind::Interval
                 && trace.step_records(record.step).any(|(_, other)| is_sent(other))
         };
-        let Some((timer, _)) = later.find(|(_, record)| is_heartbeat_timer(record)) else { return };
+        let Some((timer, _)) = later_records.find(|(_, record)| is_heartbeat_timer(record)) else { return };
         if !self
             .records(arrival_pos, usize::MAX)
             .any(|(_, other)| other.node == node && sends(other, "Heartbeat"))
         {
             let text = format!(
                 "{node} does not repeat the Heartbeat of step {step} on this or any later timer, and never \
-                 answers {subject}"
+                 answers {read_text}"
             );
             self.blame_at(timer, READ_SECTION, text);
         }

@@ -35,6 +35,7 @@ impl AcknowledgedChanges {
     }
 
     pub(crate) fn on_request(&mut self, node: NodeId, members: Membership, applied: Index) {
+        // A retry replaces the earlier request.
         self.take_request(node, members);
         self.requests.push((node, members, applied));
     }
@@ -60,6 +61,7 @@ impl AcknowledgedChanges {
         let claim = Evidence::new(at, Statement::AcknowledgedMembers { members });
         if let Some((index, _)) = committed.since(applied).find(|config| config.1 == members) {
             // The step may have synced the entry only after it acknowledged the change.
+            // The initial configuration (index 0) has no entry that could be lost.
             let is_durable =
                 |index| index == 0 || index <= durable.index && quorums.is_any_quorum(durable.holders);
             if !committed.since(applied).any(|config| config.1 == members && is_durable(config.0)) {
@@ -68,6 +70,7 @@ impl AcknowledgedChanges {
                     vec![claim, Evidence::new(at, Statement::DurableOn { index, disks, nodes })]
                 });
             }
+            // The highest acknowledged entry covers all earlier ones, so only it is rechecked later.
             if index > self.highest.map_or(0, |highest| highest.0) {
                 self.highest = Some((index, claim));
             }

@@ -43,6 +43,7 @@ impl ConfigHistory<'_> {
         findings: &mut Findings,
     ) {
         let (previous_index, previous) = self.at(index - 1);
+        // A joint configuration needs a quorum of each voter set, so one overlapping pair is enough (§6).
         if !voter_sets(previous).any(|old| voter_sets(members).any(|new| quorums_overlap(sizes, old, new))) {
             findings.report(Property::OneChangeAtATime, at, || {
                 vec![
@@ -64,6 +65,7 @@ impl ConfigHistory<'_> {
             || self.configurations.after(self.log, index).any(|later| later.1 == members)
             || is_unknown()
             || is_removed()
+            // No log has shown a configuration entry, so the system may use its own format for them.
             || self.configurations.is_empty() && members.voters != 0
     }
 
@@ -79,6 +81,7 @@ impl ConfigHistory<'_> {
         // Of several equal entries, the node may have used the earliest.
         let Some((index, _)) = self.since(applied).filter(|config| config.1 == before).last() else { return };
         let is_later = self.configurations.after(self.log, index).any(|config| config.1 == members);
+        // A configuration that is not in the log at all is a different violation; see `allows`.
         if !is_later && self.since(applied).any(|config| config.1 == members) {
             findings.report(Property::MembersFromLog, at, || {
                 vec![Evidence::new(at, Statement::ReturnsToMembers { members, from: before, index })]
@@ -109,6 +112,7 @@ impl ConfigHistory<'_> {
         let (at, committed) = (step.at, step.before.commit_index);
         let is_voter = |members: Membership| (members.voters | members.outgoing) & at.node.bit() != 0;
         let is_pending = self.configurations.after(self.log, committed).next().is_some();
+        // Until its removal is committed, a node may still be needed as leader (thesis §4.2.2).
         if is_pending && !is_voter(members) && !self.since(committed).any(|config| is_voter(config.1)) {
             findings.report(Property::OnlyVotersLead, at, || {
                 vec![

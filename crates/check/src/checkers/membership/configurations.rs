@@ -67,6 +67,7 @@ impl Configurations {
 
     fn count_up_to(&self, index: Index) -> usize {
         match self.entries.last() {
+            // Most lookups are at or after the last configuration, and need no binary search.
             Some(last) if last.0 > index => self.entries.partition_point(|entry| entry.0 <= index),
             Some(_) | None => self.entries.len(),
         }

@@ -60,10 +60,13 @@ impl MemberChanges {
         if !self.is_truncating(node) && !step.change.is_some_and(logs::LogChange::removes_entries) {
             return false;
         }
+        // A follower may truncate in one step and append in a later one. Until then, it may still use
+        // the truncated configuration.
         let appends = step.change.is_some_and(|change| change.from <= step.after.last_index);
-        let ends = appends || step.after.role != Role::Follower;
-        self.truncating = if ends { self.truncating & !node.bit() } else { self.truncating | node.bit() };
-        ends
+        let is_complete = appends || step.after.role != Role::Follower;
+        self.truncating =
+            if is_complete { self.truncating & !node.bit() } else { self.truncating | node.bit() };
+        is_complete
     }
 
     /// Checks a step, given the node's configurations before and after it, and the min election timeout.
@@ -78,13 +81,15 @@ impl MemberChanges {
     ) {
         // Some systems resume as leader after a restart, when their earlier commit index is unknown.
         let is_running_leader = step.is_leader() && step.before.term > 0;
-        let is_single = !current.is_joint() && !before.is_joint() && current.voters != before.voters;
+        let is_single_change = !current.is_joint() && !before.is_joint() && current.voters != before.voters;
         let from = step.change.map_or(Index::MAX, |change| change.from);
         for change in config_entries(from, step.after.last_index, replica) {
             quorums.record(change.index, change.members);
+            // Only check changes that this leader created, not those inherited from earlier terms.
             if is_running_leader && change.term == step.after.term {
                 check_one_at_a_time(step, &change, replica, findings);
-                if is_single && change.members == current {
+                // Joint consensus is safe without a commit in this term. A single-node change is not.
+                if is_single_change && change.members == current {
                     check_after_own_commit(step, &change, replica, findings);
                 }
             }
@@ -95,11 +100,13 @@ impl MemberChanges {
             let initial = quorums.initial;
             if truncated {
                 check_config_in_log(step, current, initial, replica, findings);
+                // Without a truncation, a node has no reason to return to an earlier configuration (§6).
             } else if ![current, initial].contains(&before) && step.before.last_index > 0 {
                 check_no_revert(step, (before, current), replica, findings);
             }
         }
         let started_election = step.after.role == Role::Candidate && step.after.term > step.before.term;
+        // If the configuration changed in this step, the node may have acted under the previous one.
         if before == current && (started_election || step.stayed_leader()) {
             self.check_only_voters_lead(step, current, timeout, replica, findings);
         }
@@ -130,6 +137,7 @@ impl MemberChanges {
             return;
         }
         let term = step.after.term;
+        // Start the grace period once per term, not at every step.
         if removed.0 != term {
             *removed = (term, step.before_at);
         }
@@ -170,6 +178,7 @@ fn check_config_in_log(
 ) {
     findings.observe(Property::MembersFromLog);
     let last = step.after.last_index;
+    // An empty configuration and the initial one have no log entry.
     if current.voters != 0
         && current != initial
         && !config_entries(1, last, replica).any(|change| change.members == current)
@@ -211,6 +220,7 @@ fn check_one_at_a_time(
     findings.observe(Property::OneChangeAtATime);
     let committed = step.after.commit_index;
     let pending = config_entries(committed.saturating_add(1), appended.index - 1, replica).next_back();
+    // A second pending change could form a quorum that is disjoint from the old one (thesis §4.1).
     if pending.is_some_and(|earlier| !needs_quorums_of(earlier.members, appended.members)) {
         findings.report(Property::OneChangeAtATime, step.at, || {
             vec![

@@ -1,4 +1,4 @@
-//! Pre-vote by the rule (thesis §9.6): a node grants a pre-vote only to a node that could win its vote,
+//! The pre-vote rule (thesis §9.6): a node grants a pre-vote only to a node that could win its vote,
 //! and only if it has no active leader.
 //!
 //! A pre-vote is a `PreVoteReply` that the system reports as granted. The requester's log must be as
@@ -59,13 +59,14 @@ impl PreVoteByTheRule {
         leader_contact: &StaysWithLeader,
         findings: &mut Findings,
     ) {
-        let log = (replica.term(state.last_index).unwrap_or(0), state.last_index);
+        let own_log = (replica.term(state.last_index).unwrap_or(0), state.last_index);
         if self.requesting & at.node.bit() != 0 {
             self.requesting &= !at.node.bit();
             let request_log = &mut self.request_logs[at.node.slot()];
-            *request_log = request_log.filter(|(_, before)| *before >= log).or(Some((at, log)));
+            // Keep the most up-to-date log, because a grant may answer any earlier request.
+            *request_log = request_log.filter(|(_, before)| *before >= own_log).or(Some((at, own_log)));
         }
-        let violation = |to| self.violation(at, state, log, to, leader_contact);
+        let violation = |to| self.violation(at, state, own_log, to, leader_contact);
         // A grant in this step is checked below, as of the time when it was sent.
         let may_grant = requester.filter(|from| violation(*from).is_none()).map_or(0, NodeId::bit);
         self.may_grant[at.node.slot()] |= may_grant;
@@ -79,7 +80,7 @@ impl PreVoteByTheRule {
             // decided when the request was handled.
             let decided_before = requester != Some(to) && self.may_grant[at.node.slot()] & to.bit() != 0;
             let violation =
-                self.violation(sent_at, state, log, to, leader_contact).filter(|_| !decided_before);
+                self.violation(sent_at, state, own_log, to, leader_contact).filter(|_| !decided_before);
             if let Some(evidence) = violation {
                 findings.report(Property::PreVoteByTheRule, at, || evidence.into());
             }
@@ -91,19 +92,20 @@ impl PreVoteByTheRule {
         &self,
         at: At,
         state: &Observation,
-        log: (Term, Index),
+        own_log: (Term, Index),
         candidate: NodeId,
         leader_contact: &StaysWithLeader,
     ) -> Option<[Evidence; 2]> {
         // The candidate's log is unknown until the step that sent its request has ended.
         let is_known = self.requesting & candidate.bit() == 0;
-        let candidate_log =
-            self.request_logs[candidate.slot()].filter(|(_, candidate_log)| is_known && *candidate_log < log);
+        let candidate_log = self.request_logs[candidate.slot()]
+            .filter(|(_, candidate_log)| is_known && *candidate_log < own_log);
         if let Some((requested_at, candidate_log)) = candidate_log {
             let request = Statement::AskedWithLog { term: candidate_log.0, index: candidate_log.1 };
-            let grant = Statement::PreVotedWithLog { candidate, term: log.0, index: log.1 };
+            let grant = Statement::PreVotedWithLog { candidate, term: own_log.0, index: own_log.1 };
             return Some([Evidence::new(requested_at, request), Evidence::new(at, grant)]);
         }
+        // If the requester is the leader itself, it has stepped down, and no leader can be disrupted.
         let (contact_at, leader, term) = leader_contact
             .acknowledged_leader(at, state.term, state.role)
             .filter(|(_, leader, _)| *leader != candidate)?;

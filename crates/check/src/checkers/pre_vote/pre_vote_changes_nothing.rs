@@ -21,7 +21,7 @@ use crate::types::{At, Index, NodeId};
 /// The standard name of a pre-vote request.
 const PRE_VOTE_NAME: &str = "PreVote";
 
-/// The unfinished steps that handle a request for a pre-vote.
+/// The unfinished steps that handle a pre-vote request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PreVoteChangesNothing {
     steps: Vec<PendingStep>,
@@ -61,6 +61,7 @@ impl PreVoteChangesNothing {
     ) -> bool {
         let is_request = kind.standard_name() == PRE_VOTE_NAME;
         if is_request {
+            // Discard an earlier step of this node that never finished.
             self.take_step(at.node);
             self.steps.push(PendingStep { at, from, before: *before, log: log_end(log), side_effect: None });
         }
@@ -88,7 +89,7 @@ impl PreVoteChangesNothing {
     ) -> Option<NodeId> {
         let step = self.take_step(at.node).filter(|step| step.at.step == at.step)?;
         findings.observe(Property::PreVoteChangesNothing);
-        if let Some(change) = step.first_change(after, log_end(log)) {
+        if let Some(change) = step.state_change(after, log_end(log)) {
             findings.report(Property::PreVoteChangesNothing, at, || {
                 let request = Statement::HandledPreVote { from: step.from };
                 vec![Evidence::new(step.at, request), Evidence::new(at, Statement::Changed(change))]
@@ -110,8 +111,10 @@ impl PreVoteChangesNothing {
 
 impl PendingStep {
     /// Returns the state change made by this step; the most disruptive one if there are several.
-    fn first_change(&self, after: &Observation, log: LogEnd) -> Option<Changed> {
+    fn state_change(&self, after: &Observation, log: LogEnd) -> Option<Changed> {
         let before = &self.before;
+        // The request may carry a commit index, from which a candidate can learn of a new
+        // configuration and abandon its election, as in raft-rs.
         let abandons_election = (before.role, after.role) == (Role::Candidate, Role::Follower)
             && after.commit_index > before.commit_index;
         if after.term != before.term {
@@ -121,6 +124,7 @@ impl PendingStep {
         } else if after.role != before.role {
             Some(Changed::Role { from: before.role, to: after.role })
         } else if log != self.log && after.role != Role::Leader {
+            // A leader is exempt, because it may append queued proposals after any message.
             Some(Changed::Log { last: log.0 })
         } else {
             self.side_effect

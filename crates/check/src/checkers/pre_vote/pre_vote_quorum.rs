@@ -54,17 +54,17 @@ impl PreVoteQuorum {
         self.rounds[at.node.slot()].requested = Some(at.step);
     }
 
-    pub(crate) fn defers_messages(&mut self, node: NodeId) {
+    pub(crate) fn mark_deferring(&mut self, node: NodeId) {
         self.deferring |= node.bit();
     }
 
-    pub(crate) fn mark_target(&mut self, node: NodeId) {
+    pub(crate) fn mark_transfer_target(&mut self, node: NodeId) {
         self.transfer_targets |= node.bit();
     }
 
     /// Records that a node has received a message with a term above its own.
     #[cold]
-    pub(crate) fn received_higher_term(&mut self, node: NodeId, message: &MessageInfo) {
+    pub(crate) fn on_higher_term(&mut self, node: NodeId, message: &MessageInfo) {
         // Pre-vote messages may carry a proposed term that no node has entered.
         let is_proposed_term = match message.kind.standard_name() {
             "PreVote" => true,
@@ -81,6 +81,7 @@ impl PreVoteQuorum {
     pub(crate) fn on_reply(&mut self, at: At, from: NodeId, reply: &MessageInfo, term: Term) {
         self.shows_grants |= reply.granted.is_some();
         let round = &mut self.rounds[at.node.slot()];
+        // A reply that hides its result may be a grant, so count it to avoid a false violation.
         let may_grant = reply.granted != Some(false);
         round.granted |= if may_grant { from.bit() } else { 0 };
         // A pre-candidate that adopts the term of a rejection has not started an election.
@@ -101,6 +102,7 @@ impl PreVoteQuorum {
         let Round { requested, granted, reply } = mem::take(&mut self.rounds[at.node.slot()]);
         // The request may be for the term after the one that this step entered.
         self.rounds[at.node.slot()].requested = requested.filter(|step| *step == at.step);
+        // A follower has only adopted another node's term, which needs no pre-votes.
         if observed.after.role == Role::Follower {
             return;
         }
@@ -116,12 +118,15 @@ impl PreVoteQuorum {
         self.transfer_targets &= !bit;
         // Any other message may be the system's own form of TimeoutNow.
         let is_exempt = from.is_none() && (trigger.is_some() || is_target);
+        // Also skip the check if grants are not visible, the node does not use PreVote, or its own vote
+        // is a quorum.
         if is_exempt || !self.shows_grants || self.pre_vote_nodes & bit == 0 || quorums.elects(at.node, bit) {
             return;
         }
         findings.observe(Property::PreVoteByTheRule);
         let election_evidence =
             |reason| [Evidence::new(at, Statement::Stood { term }), Evidence::new(at, reason)];
+        // A request that is held back behind an fsync has not been seen, but was not skipped.
         let evidence = if requested.is_none() && self.deferring & bit == 0 {
             election_evidence(Statement::SkippedPreVote)
         } else if !quorums.elects(at.node, granted | bit) {
@@ -132,6 +137,7 @@ impl PreVoteQuorum {
         } else if let (Some(from), Some((contact_at, leader, leader_term))) = (from, leader)
             && requested.is_some_and(|step| step < contact_at.step)
         {
+            // The node heard from a leader after requesting pre-votes, which should have ended the round.
             [
                 Evidence::new(contact_at, Statement::Heard { leader, term: leader_term }),
                 Evidence::new(at, Statement::StoodOnStalePreVote { term, from }),

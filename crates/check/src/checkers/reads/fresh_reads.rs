@@ -22,7 +22,7 @@ use crate::types::{At, Command, Index, NodeId, Term};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FreshReads {
     committed: Committed,
-    /// The term in which `on_commit` was reached.
+    /// The term in which `committed` was reached.
     term: Term,
     /// The highest index that was committed in an earlier term.
     earlier_terms_index: Index,
@@ -56,6 +56,7 @@ impl FreshReads {
     /// Records that a node has advanced the cluster's highest commit index.
     #[inline]
     pub(crate) fn on_commit(&mut self, at: At, term: Term, index: Index) {
+        // This is the first commit of a new term, so everything before it is from earlier terms.
         if term != self.term {
             (self.term, self.earlier_terms_index) = (term, self.committed.index);
         }
@@ -73,6 +74,8 @@ impl FreshReads {
             self.last_reads.resize(session + 1, None);
         }
         let state_of = |node: NodeId| &nodes.last[node.slot()].state;
+        // Only the leader of the latest commit's term may lag. It must still have applied everything
+        // that was committed in earlier terms (thesis §6.4).
         let leader = nodes.leaders_above(0).find(|&node| state_of(node).term == self.term);
         let leader = leader.map(|node| (node, state_of(node).last_applied.max(self.earlier_terms_index)));
         self.last_reads[session] = Some(Read { command, committed: self.committed, leader });
@@ -82,9 +85,11 @@ impl FreshReads {
     #[inline]
     pub(crate) fn on_response(&self, record: &OperationRecord, findings: &mut Findings) {
         let Some(response) = record.answer else { return };
+        // A read that went through the log is ordered by its entry, and cannot be stale.
         let Some(read_at) = response.read_at else { return };
         let command = record.command;
         let last_read = self.last_reads.get(command.client() as usize).copied().flatten();
+        // Only the session's latest read is tracked, so there is nothing to compare an older one with.
         let Some(Read { committed, leader, .. }) = last_read.filter(|read| read.command == command) else {
             return;
         };

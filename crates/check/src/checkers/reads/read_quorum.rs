@@ -92,11 +92,14 @@ impl ReadQuorum {
     #[inline]
     pub(crate) fn on_receive(&mut self, at: At, from: NodeId, sent_in: u32) {
         let (count, node, from) = (self.nodes.len(), at.node.slot(), from.slot());
+        // The sender's last promise to this node bounds the lease that this node may now assume. There
+        // are no links unless reads are checked.
         let Some(&Link { promise_until: lease_until, .. }) = self.links.get(from * count + node) else {
             return;
         };
         let promise_until = at.time.saturating_add(self.nodes[node].timeout);
         let link = &mut self.links[node * count + from];
+        // Messages can be reordered, so keep the latest send step.
         *link = Link { sent_in: sent_in.max(link.sent_in), promise_until, lease_until };
     }
 
@@ -120,11 +123,14 @@ impl ReadQuorum {
         findings.exercise(Check::ReadConfirmation);
         let nodes = self.confirming_nodes(at.node, invoked.step);
         let has_confirmed = |node: &NodeId| nodes & node.bit() != 0;
-        let current =
+        let current_configs =
             (0..self.nodes.len() as u8).map(NodeId).filter(has_confirmed).map(|node| quorums.config_of(node));
-        let earlier = self.past_configs.iter().rev().take_while(|(until, _)| until.time >= invoked.time);
-        let earlier = earlier.filter(|(until, _)| has_confirmed(&until.node)).map(|(_, members)| *members);
-        let mut configs = current.chain(earlier).filter(|members| members.voters != 0);
+        // A configuration also counts if a confirming node used it at any time since the read began.
+        let earlier_configs =
+            self.past_configs.iter().rev().take_while(|(until, _)| until.time >= invoked.time);
+        let earlier_configs =
+            earlier_configs.filter(|(until, _)| has_confirmed(&until.node)).map(|(_, members)| *members);
+        let mut configs = current_configs.chain(earlier_configs).filter(|members| members.voters != 0);
         let members = configs.clone().next().unwrap_or(quorums.initial);
         // Any of these nodes may have counted the quorum, and may have left joint consensus in a step
         // that has not been observed yet.
@@ -171,6 +177,7 @@ impl ReadQuorum {
         // A TimeoutNow voids the lease, because voters do not ignore the transfer target.
         let voiding_transfer = timeout_now.filter(|(sent, _)| has_lease && sent.step <= invoked.step);
         let is_leased = has_lease && voiding_transfer.is_none();
+        // A message sent before the read began proves nothing about leadership, except through a lease.
         let is_confirming =
             |link: &Link| link.sent_in > invoked.step || is_leased && link.lease_until >= invoked.time;
         let row = &self.links[at.node.slot() * self.nodes.len()..][..self.nodes.len()];
@@ -180,9 +187,10 @@ impl ReadQuorum {
             .fold(at.node.bit(), |set, (peer, link)| set | u64::from(is_confirming(link)) << peer);
         // A lease outlives the configuration that granted it. The factor allows for a change of the clock rate.
         let since = invoked.time.saturating_sub(if is_leased { timeout.saturating_mul(2) } else { 0 });
-        let mut earlier = self.past_configs.iter().rev().take_while(|(until, _)| until.time >= since);
+        let mut earlier_configs = self.past_configs.iter().rev().take_while(|(until, _)| until.time >= since);
+        // The read is safe if no other leader could have been elected without one of these nodes.
         if quorums.sizes.blocks_elections(members, nodes)
-            || earlier
+            || earlier_configs
                 .any(|(until, old)| until.node == at.node && quorums.sizes.blocks_elections(*old, nodes))
         {
             return;

@@ -63,12 +63,15 @@ impl CompletedTransfers {
         let position = if claim == TransferClaim::Refused { positions.next_back() } else { positions.next() };
         let request_term = position.map_or(0, |position| self.pending.remove(position).2);
         let violation = match claim {
+            // A transfer that is reported as failed promises nothing: the target may or may not be elected.
             TransferClaim::GaveUp | TransferClaim::Refused => return,
             TransferClaim::Elected => {
+                // The target may have lost its leadership again, so any term since the request counts.
                 let led_term = self.last_led_term.get(to.slot()).copied().flatten();
                 (led_term < Some(request_term))
                     .then_some(Statement::NotElected { target: to, since: request_term })
             }
+            // The node may have stepped down and been re-elected, so only the request's term counts.
             TransferClaim::SteppedDown => (state.role == Role::Leader && state.term == request_term)
                 .then_some(Statement::Leads { term: request_term }),
         };

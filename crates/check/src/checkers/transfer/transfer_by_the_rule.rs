@@ -1,4 +1,4 @@
-//! Transfer by the rule (thesis §3.10): a leader sends TimeoutNow only to a node that has its whole log,
+//! The transfer rules (thesis §3.10): a leader sends TimeoutNow only to a node that has its whole log,
 //! and a node acts on it only if it is from the leader of the current term.
 //!
 //! The checker reads the leader's own matchIndex for the target, so a system that does not expose its
@@ -90,9 +90,11 @@ impl TransferByTheRule {
             return;
         };
         let (_, to) = self.sent_timeout_nows.swap_remove(position);
+        // Without the leader's matchIndex for the target, there is nothing to check.
         let Some(target) = replica.progress(to).filter(|_| state.role == Role::Leader) else { return };
         findings.observe(Property::TransferByTheRule);
         findings.exercise(Check::TimeoutNow);
+        // A target that lacks entries may fail the up-to-date check and lose the election (§5.4.1).
         if target.match_index < state.last_index {
             findings.report(Property::TransferByTheRule, at, || {
                 let log_end = Statement::LeadsWithLog { term: state.term, last: state.last_index };

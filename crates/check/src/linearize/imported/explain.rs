@@ -22,6 +22,7 @@ const CALL_TRIAL_STEPS: u64 = 1 << 17;
 pub(super) fn shrink(initial: Text<'_>, ops: &[Op<'_>], offender: usize, budget: u64) -> Vec<usize> {
     let mut kept = minimal_core(initial, ops, offender, budget);
     let offender = kept.pop().expect("a history without required operations is linearizable");
+    // Include the write of the value that was read, which helps the reader even if it is not needed.
     kept.extend(source_write(ops, offender).filter(|source| !kept.contains(source)));
     kept.sort_by_key(|&position| ops[position].invoked);
     kept.push(offender);
@@ -33,15 +34,18 @@ pub(super) fn minimal_core(initial: Text<'_>, ops: &[Op<'_>], offender: usize, b
     let mut remaining = budget;
     let mut is_sufficient = |kept: &[usize]| {
         let steps = remaining.min(budget / TRIAL_BUDGET_DIVISOR);
+        // A sweep costs at least one step per operation, so a smaller budget cannot decide anything.
         if steps <= ops.len() as u64 {
             return None;
         }
         let mut trial = Budget::new(steps);
         let result = sweep::find_offender(initial, &require_only(ops, kept), &mut trial);
         remaining -= steps - trial.steps();
+        // An undecided trial counts as insufficient, so the result is always a real contradiction.
         Some(matches!(result, Ok(Some(_))))
     };
     let end = ops[offender].deadline();
+    // Operations that complete after the offender are not needed for the violation.
     let mut candidates: Vec<usize> =
         (0..ops.len()).filter(|&position| ops[position].deadline() <= end).collect();
     candidates.sort_by_key(|&position| ops[position].completed);

@@ -110,6 +110,7 @@ impl Frontier {
     ) -> Result<Option<&Constraints>, Undecided> {
         let existing = self.by_state.entry(state).or_default();
         limits.budget.spend(VISIT_COST + (existing.len() + 1) * new.0.len().div_ceil(WORDS_PER_UNIT))?;
+        // A partial linearization with fewer constraints allows every future that this one does.
         if existing.iter().any(|old| old.is_subset(new)) {
             return Ok(None);
         }
@@ -120,12 +121,14 @@ impl Frontier {
             let rows = 0..existing.len();
             match limits.overflow {
                 Overflow::Merge => {
+                    // Merging with the nearest set discards the fewest constraints.
                     let nearest = rows.min_by_key(|&row| existing[row].distance(&new)).expect("width > 0");
                     new.0.iter_mut().zip(&existing[nearest].0).for_each(|(a, b)| *a &= b);
                     existing.retain(|old| !new.is_subset(old));
                 }
                 Overflow::Drop => {
                     let worst = rows.max_by_key(|&row| existing[row].count()).expect("width > 0");
+                    // The new one is the most constrained, so it is the one to drop.
                     if existing[worst].count() <= new.count() {
                         return Ok(None);
                     }
@@ -134,6 +137,7 @@ impl Frontier {
             }
         }
         self.words += new.0.len();
+        // Give up rather than exhaust memory.
         if self.words > MAX_WORDS {
             return Err(Undecided);
         }

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 /// The steps per operation of the first attempt, which accepts most linearizable histories.
 const QUICK_STEPS: u64 = 16;
 
-/// The value of a key; `NotLinearizable` is nil.
+/// The value of a key; `None` is nil.
 pub type Text<'a> = Option<&'a str>;
 
 /// What an operation does if it takes effect.
@@ -106,7 +106,7 @@ impl std::fmt::Display for Undecided {
 
 impl std::error::Error for Undecided {}
 
-/// Returns `NotLinearizable` if the operations are linearizable. Otherwise returns the positions of a few that
+/// Returns `None` if the operations are linearizable. Otherwise returns the positions of a few that
 /// contradict each other, in invocation order except that the offending one is last. Intervals that touch
 /// are concurrent.
 ///
@@ -135,6 +135,7 @@ pub fn violation(initial: Text<'_>, ops: &[Op<'_>], budget: u64) -> Result<Optio
 ///
 /// If no search reaches a verdict within `budget` steps.
 pub fn arithmetic_violation(calls: &[Call], budget: u64) -> Result<Option<Vec<usize>>, Undecided> {
+    // An append without a response can write any value, which the sweep cannot model.
     if calls.iter().any(registers::is_pending_append) {
         let offender = offending_call(calls, budget)?;
         return Ok(offender.map(|offender| explain::shrink_calls(calls, offender, budget)));
@@ -144,6 +145,7 @@ pub fn arithmetic_violation(calls: &[Call], budget: u64) -> Result<Option<Vec<us
         let result = answered.map(|(_, result)| result);
         let values = match operation {
             Operation::Put { value, .. } => [None, Some(value)],
+            // A compare-and-set without a response matters only if it succeeded. A failed one is a read.
             Operation::CompareAndSet { expected, value, .. } if result.unwrap_or(expected) == expected => {
                 [Some(expected), Some(value)]
             }
@@ -173,7 +175,7 @@ fn offending_call(calls: &[Call], budget: u64) -> Result<Option<usize>, Undecide
     }
 }
 
-/// The operations with a number for each value; `NotLinearizable` if there is an append.
+/// The operations with a number for each value; `None` if there is an append.
 fn to_numeric_calls<'a>(initial: Text<'a>, ops: &[Op<'a>]) -> Option<Vec<Call>> {
     let mut numbers = BTreeMap::from([(initial, 0)]);
     let mut number_of = |value| {

@@ -60,6 +60,7 @@ impl<'a> States<'a> {
         match action {
             Action::Read(value) => Action::Read(self.state_of(value)),
             Action::Write(value) => Action::Write(self.state_of(value)),
+            // A swap to the same value changes nothing, and reads are cheaper to linearize.
             Action::Swap(old, new) if old == new => Action::Read(self.state_of(old)),
             Action::Swap(old, new) => Action::Swap(self.state_of(old), self.state_of(new)),
             Action::Append(suffix, result) => {
@@ -68,7 +69,7 @@ impl<'a> States<'a> {
         }
     }
 
-    /// The state after a transition; `NotLinearizable` if the transition is impossible in this state.
+    /// The state after a transition; `None` if the transition is impossible in this state.
     pub(super) fn apply(&self, state: State, transition: Transition<'_>) -> Option<State> {
         match transition {
             Action::Read(read) => (read == state).then_some(state),
@@ -85,6 +86,7 @@ impl<'a> States<'a> {
         let State::Prefix { from, to, len } = state else { return state };
         let values = &self.observed[from..to];
         let mut expiry = if values[0].0.len() == len { values[0].1 } else { 0 };
+        // The value itself can no longer be observed, but an append may extend it to one that can.
         if expiry < time && !self.suffixes.is_empty() {
             expiry = *self.expiries.entry(state).or_insert_with(|| {
                 // Too expensive to compute. Keeping the state alive is always sound.
@@ -107,6 +109,7 @@ impl<'a> States<'a> {
             State::Unobserved => return state,
         };
         let suffix = suffix.as_bytes();
+        // The observed values are sorted, so those with the longer prefix form a subrange.
         let from = from + self.observed[from..to].partition_point(|(value, _)| &value[len..] < suffix);
         let to =
             from + self.observed[from..to].partition_point(|(value, _)| value[len..].starts_with(suffix));
@@ -133,6 +136,8 @@ pub(super) fn relevant_ops(ops: &[Op<'_>]) -> Vec<usize> {
             optional.entry(bytes(value)).or_default().push(position);
         }
     }
+    // An optional write matters only if a relevant operation observes its value. It may observe
+    // a value itself, so repeat until nothing is added.
     let mut next = 0;
     while let Some(&position) = relevant.get(next) {
         next += 1;

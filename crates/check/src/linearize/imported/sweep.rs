@@ -61,7 +61,7 @@ impl Entry<'_> {
 #[derive(Default)]
 struct Group<'a> {
     /// Those that will complete, by deadline.
-    open: Vec<Entry<'a>>,
+    completing: Vec<Entry<'a>>,
     /// Those that never complete, by invocation. They are spent in this order.
     indeterminate: Vec<Entry<'a>>,
 }
@@ -71,11 +71,11 @@ impl<'a> Group<'a> {
     fn candidates(&self, constraints: &Constraints) -> (Option<&Entry<'a>>, Option<&Entry<'a>>) {
         let is_spent = |entry: &Entry<'_>| constraints.has(entry.spent_bit);
         let is_owed = |entry: &&Entry<'_>| constraints.has(entry.owed_bit());
-        let optional = match self.open.iter().find(|entry| !is_spent(entry)) {
+        let optional = match self.completing.iter().find(|entry| !is_spent(entry)) {
             Some(first) => Some(first).filter(|first| !is_owed(first)),
             None => self.indeterminate.get(self.indeterminate.partition_point(is_spent)),
         };
-        (self.open.iter().find(is_owed), optional)
+        (self.completing.iter().find(is_owed), optional)
     }
 }
 
@@ -86,7 +86,7 @@ pub(super) struct Sweep<'a> {
     /// Each invocation (`false`) and completion (`true`), in order.
     events: Vec<(bool, Entry<'a>)>,
     /// The operations in flight that will complete.
-    open: Vec<Entry<'a>>,
+    completing: Vec<Entry<'a>>,
     /// The operations in flight that change the state.
     groups: BTreeMap<Transition<'a>, Group<'a>>,
 }
@@ -101,7 +101,9 @@ impl<'a> Sweep<'a> {
             times.push((ops[position].invoked, false, position));
             times.extend(ops[position].completed.map(|time| (time, true, position)));
         }
+        // Events after the last required completion cannot change the verdict.
         times.retain(|&(time, ..)| time <= end);
+        // At equal times invocations sort first, so intervals that touch are concurrent.
         times.sort_unstable();
         let (mut bit_count, mut free_bits, mut in_flight) =
             (0, Vec::new(), BTreeMap::<usize, Entry<'a>>::new());
@@ -121,16 +123,16 @@ impl<'a> Sweep<'a> {
         };
         let events = times.into_iter().map(event).collect();
         let start = (states.state_of(initial), Constraints::none(bit_count));
-        Self { states, start, events, open: Vec::new(), groups: BTreeMap::new() }
+        Self { states, start, events, completing: Vec::new(), groups: BTreeMap::new() }
     }
 
     /// Returns the position of the operation whose completion empties the frontier.
     pub(super) fn run(&mut self, limits: &mut Limits<'_>) -> Result<Option<usize>, Undecided> {
-        self.open.clear();
+        self.completing.clear();
         self.groups.clear();
         let mut frontier = vec![self.start.clone()];
         for event in 0..self.events.len() {
-            limits.budget.spend(frontier.len() + self.open.len() + self.groups.len())?;
+            limits.budget.spend(frontier.len() + self.completing.len() + self.groups.len())?;
             match self.events[event] {
                 (true, entry @ Entry { completed: Some(time), .. }) => {
                     frontier = self.complete(&entry, time, frontier, limits)?;
@@ -147,29 +149,33 @@ impl<'a> Sweep<'a> {
 
     fn invoke(&mut self, entry: Entry<'a>, frontier: &mut [(State, Constraints)]) {
         for (state, constraints) in frontier {
+            // A read of the current value takes effect immediately, so it is never owed.
             if entry.required && entry.transition != Action::Read(*state) {
                 constraints.add(entry.owed_bit());
             }
         }
-        self.open.extend(entry.completed.map(|_| entry));
+        self.completing.extend(entry.completed.map(|_| entry));
+        // Reads are never tried as transitions: they take effect when their value is stored.
         if matches!(entry.transition, Action::Read(_)) {
             return;
         }
-        let Group { open, indeterminate } = self.groups.entry(entry.transition).or_default();
+        let Group { completing, indeterminate } = self.groups.entry(entry.transition).or_default();
         let rank = |entry: &Entry<'_>| (entry.completed, entry.position);
         match entry.completed {
             None => indeterminate.push(entry),
-            Some(_) => open.insert(open.partition_point(|other| rank(other) < rank(&entry)), entry),
+            Some(_) => {
+                completing.insert(completing.partition_point(|other| rank(other) < rank(&entry)), entry)
+            }
         }
     }
 
     /// Forgets a completed operation, and the indeterminate ones that can no longer be observed.
     fn retire(&mut self, entry: &Entry<'a>, time: u64) {
-        self.open.retain(|other| other.position != entry.position);
+        self.completing.retain(|other| other.position != entry.position);
         self.groups.retain(|transition, group| {
-            group.open.retain(|other| other.position != entry.position);
+            group.completing.retain(|other| other.position != entry.position);
             let is_live = |state| self.states.state_at(state, time) != State::Unobserved;
-            !group.open.is_empty()
+            !group.completing.is_empty()
                 || !group.indeterminate.is_empty() && transition.written().is_none_or(is_live)
         });
     }
@@ -192,13 +198,14 @@ impl<'a> Sweep<'a> {
             if !search.visited[usize::from(was_owed)].contains(state, &before) {
                 continue;
             }
-            limits.budget.spend(2 * self.groups.len() + self.open.len())?;
+            limits.budget.spend(2 * self.groups.len() + self.completing.len())?;
             for (&transition, group) in &self.groups {
                 let Some(state) = self.states.apply(state, transition) else { continue };
                 let state = self.states.state_at(state, time);
                 let (owed, optional) = group.candidates(&before);
+                // An optional operation whose result is never observed cannot help, so skip it.
                 for entry in owed.into_iter().chain(optional.filter(|_| state != State::Unobserved)) {
-                    limits.budget.spend(VISIT_COST + self.open.len() / 2)?;
+                    limits.budget.spend(VISIT_COST + self.completing.len() / 2)?;
                     let is_due = was_owed || entry.position == target.position;
                     search.visit(target, state, self.linearize(entry, state, &before), is_due, limits)?;
                 }
@@ -211,8 +218,10 @@ impl<'a> Sweep<'a> {
     fn linearize(&self, entry: &Entry<'a>, state: State, before: &Constraints) -> Constraints {
         let mut after = before.clone();
         after.add(entry.spent_bit);
+        // A write in flight may have been overwritten unobserved just before this one, so it is no
+        // longer owed.
         let masks_writes = state == State::Unobserved || matches!(entry.transition, Action::Write(_));
-        for other in &self.open {
+        for other in &self.completing {
             let is_settled = match other.transition {
                 Action::Read(read) => read == state,
                 Action::Write(_) | Action::Append(_, None) => masks_writes,
@@ -247,12 +256,14 @@ impl CompletionSearch {
     ) -> Result<(), Undecided> {
         let is_owed = constraints.has(target.owed_bit());
         let may_write = !matches!(target.transition, Action::Read(_)) && !constraints.has(target.spent_bit);
+        // Keep searching only while the target must, or still may, take effect.
         if (is_owed || may_write)
             && let Some(stored) = self.visited[usize::from(is_owed)].insert(state, &constraints, limits)?
         {
             self.queue.push_back((state, stored.clone()));
         }
         if is_due && !is_owed {
+            // The target's bits are reused by later operations, so clear them.
             constraints.remove(target.spent_bit);
             self.next.insert(state, &constraints, limits)?;
         }

@@ -18,7 +18,7 @@ use crate::replay::selection::{Selection, exemption_notes, verdict_exit};
 use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::debug::Debugger;
-use whitewater_campaign::replay::{Replay as Replayed, replay as run_again};
+use whitewater_campaign::replay::{Replay as ReplayResult, replay as replay_plan};
 use whitewater_campaign::summary::Summary;
 use whitewater_report::debugger::result;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
@@ -57,7 +57,7 @@ pub(crate) fn replay(
     let batch = capsule.batch(&overrides, program, systems)?;
     let script = Script::parse(replay, batch.plan(capsule.seed).nodes)?;
     let mut output = Output::open(file, common.color)?;
-    let replayed = run_again(&batch, &capsule.failure, capsule.ladder.as_ref());
+    let replayed = replay_plan(&batch, &capsule.failure, capsule.ladder.as_ref());
     let mut replayed = replayed.map_err(|refusal| {
         single_run::usage_error(&capsule.loaded, &unsupported_message(refusal, &batch, program))
     })?;
@@ -101,7 +101,11 @@ pub(crate) fn replay(
     Ok(exit)
 }
 
-fn build_report<'a>(capsule: &'a Capsule, subject: &'a Subject, replay: &'a Replayed) -> ReplayReport<'a> {
+fn build_report<'a>(
+    capsule: &'a Capsule,
+    subject: &'a Subject,
+    replay: &'a ReplayResult,
+) -> ReplayReport<'a> {
     ReplayReport { subject, found: &capsule.failure, replay, version: env!("CARGO_PKG_VERSION") }
 }
 

@@ -70,7 +70,7 @@ fn declared_options(system: &SystemEntry, probe: &mut Probe) -> Vec<&'static str
     let mut words: Vec<_> = system.supports.iter().flat_map(|phrase| phrase.split(is_separator)).collect();
     words.sort_unstable();
     words.dedup();
-    // `disabled_after` and `disabled_in` control planted bugs, not the node.
+    // `honest_after` and `honest_in` control planted bugs, not the node.
     words.retain(|word| !word.starts_with("honest_") && probe.has_option(word));
     words
 }

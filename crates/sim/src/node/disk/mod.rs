@@ -103,7 +103,7 @@ pub(crate) struct Disk {
     snapshot: Snapshot,
     /// The durable entries after the snapshot.
     log: Vec<Entry>,
-    /// Records written but not yet durable, oldest first. Their entries are in `entries`.
+    /// Records written but not yet durable, oldest first. Their entries are in `unsynced_entries`.
     unsynced_records: Fifo<DiskRecord>,
     unsynced_entries: Fifo<Entry>,
     unsynced_snapshots: Fifo<Snapshot>,
@@ -113,7 +113,7 @@ pub(crate) struct Disk {
     unsynced_metadata: Fifo<MetadataUpdate>,
     staged_metadata: Option<Box<MetadataUpdate>>,
     syncs: Fifo<PendingSync>,
-    /// How many records of `written` are covered by a sync that has not finished.
+    /// How many of `unsynced_records` are covered by a sync that has not finished.
     records_in_sync: usize,
     /// The last index of the snapshot, and the last index of the log, once everything written is durable.
     written_snapshot_index: Index,
@@ -194,8 +194,7 @@ impl Disk {
         self.hard_state
     }
 
-    /// The hard state of the record that was written last, which must have one. `None` if it repeats the hard state
-    /// before it.
+    /// The hard state of the last record written, which must have one. `None` if it is unchanged.
     pub(crate) fn changed_hard_state(&self) -> Option<HardState> {
         let written = self.unsynced_records.iter().filter_map(|record| record.hard_state);
         let (before, last) = written.fold((self.hard_state, self.hard_state), |(_, last), next| (last, next));
@@ -212,8 +211,8 @@ impl Disk {
         &self.log
     }
 
-    /// Lends the durable log after the snapshot to a process that starts. Nothing may become durable before
-    /// `put_log_back`.
+    /// Lends the durable log after the snapshot to a starting process. Nothing may become durable until
+    /// `put_log_back` is called.
     pub(crate) fn take_log(&mut self) -> Vec<Entry> {
         std::mem::take(&mut self.log)
     }
@@ -303,6 +302,7 @@ impl Disk {
     #[inline(always)]
     fn track_suffix(&mut self, from: Index, count: usize) -> (Index, usize) {
         let (first, next) = (self.written_snapshot_index + 1, self.written_last_index + 1);
+        // Checked against the written log, not the durable one: a write may extend unsynced entries.
         if !(first..=next).contains(&from) {
             reject_write(from, first, next);
         }
@@ -319,11 +319,13 @@ impl Disk {
         latency: &Distribution,
         key: Key,
     ) -> Nanos {
+        // Records covered by an earlier pending sync are left to that sync, which finishes first.
         let records = self.unsynced_records.len() - self.records_in_sync;
         self.records_in_sync += records;
         self.syncs.push(PendingSync { records, token, step });
         self.draw_count += 1;
         let latency = latency.sample((key.draw(self.draw_count) >> 32) as u32);
+        // The syncs of one disk run sequentially, so this one starts when the previous one ends.
         self.busy_until = self.busy_until.max(now).saturating_add(latency);
         self.busy_until
     }
@@ -346,6 +348,7 @@ impl Disk {
         if let Some(hard_state) = record.hard_state {
             self.hard_state = hard_state;
         }
+        // The snapshot goes first, because the suffix's position in `log` is relative to it.
         if record.has_snapshot {
             self.persist_next_snapshot();
         }
@@ -375,13 +378,14 @@ impl Disk {
             Some(compacted) if compacted <= self.log.len() as Index => {
                 self.log.drain(..compacted as usize);
             }
+            // A snapshot outside the durable log replaces the whole log (§7).
             _ => self.log.clear(),
         }
         self.snapshot = snapshot;
     }
 
-    /// Draws how many of the unsynced records survive a power loss. The caller makes them durable with `persist_next_record`, and then
-    /// loses the rest with `discard_unsynced`.
+    /// Draws how many of the unsynced records survive a power loss. The caller makes them durable with
+    /// `persist_next_record`, then drops the rest with `discard_unsynced`.
     pub(crate) fn draw_surviving_prefix(&mut self, key: Key) -> usize {
         self.draw_count += 1;
         between(key.draw(self.draw_count), 0, self.unsynced_records.len() as u64) as usize
@@ -410,6 +414,7 @@ impl Disk {
             let is_contiguous = record
                 .suffix
                 .is_none_or(|(from, _)| (new_snapshot_index + 1..=new_last_index + 1).contains(&from));
+            // A record that builds on a lost one is lost too, because the log cannot have gaps.
             if crash_key.draw(i as u64) & 1 == 1 || !is_contiguous {
                 continue;
             }
@@ -430,8 +435,10 @@ impl Disk {
         self.draw_count += 1;
         let crash_key = key.subkey(self.draw_count);
         let record = *self.unsynced_records.first()?;
+        // Half of all crashes tear the record. In the others, none of it has reached the disk.
         self.torn = (crash_key.draw(0) & 1 == 1).then(|| {
             let count = record.suffix.map_or(0, |(_, count)| count);
+            // At least one entry is incomplete, or the record would not be torn.
             let intact_count = between(crash_key.draw(1), 0, (count as u64).saturating_sub(1)) as usize;
             let readable =
                 self.unsynced_entries.iter().copied().take(count).enumerate().take(intact_count + 1);
@@ -456,6 +463,7 @@ impl Disk {
         self.syncs.clear();
         self.records_in_sync = 0;
         (self.busy_until, self.stalled_syncs) = (0, 0);
+        // The next process must continue from the durable log, not from the lost writes.
         (self.written_snapshot_index, self.written_last_index) =
             (self.snapshot.last_index, self.last_index());
     }

@@ -1,4 +1,4 @@
-//! Unit tests of the disk, and a comparison with a simple disk that replays all its records.
+//! Unit tests of the disk, and a comparison with a reference model that replays all its records.
 
 use super::*;
 use crate::contract_types::StateName;
@@ -143,7 +143,7 @@ fn crash_can_keep_any_prefix_of_unsynced_records() {
     assert_eq!(prefix_seen, [true; 4]);
 }
 
-/// The second of three records is lost, and the third was to follow it.
+/// Includes the case in which the second of three records is lost and the third depends on it.
 #[test]
 fn out_of_order_record_loss_never_leaves_a_log_gap() {
     let possible_logs = |from: Index| {
@@ -214,7 +214,7 @@ fn torn_snapshot_record_exposes_only_hard_state() {
     assert!((10..40).contains(&torn_count), "{torn_count}");
 }
 
-/// A record of the simple disk: the hard state, the snapshot, and the entries that replace the log from an index on.
+/// A record of the reference model: the hard state, the snapshot and the log suffix.
 type ModelRecord = (Option<HardState>, Option<Snapshot>, Option<(Index, Vec<Entry>)>);
 
 /// The reference model: a disk that replays all its records whenever its contents are needed.
@@ -266,7 +266,7 @@ enum DiskOp {
     Sync,
     FinishSync,
     Crash,
-    /// A crash after which any of the unsynced records may be there.
+    /// A crash that any subset of the unsynced records may survive.
     CrashOutOfOrder,
     Wipe,
 }
@@ -419,7 +419,6 @@ proptest! {
         cases: 1_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
     })]
 
-    /// Compares the disk with one that replays all its records.
     #[test]
     fn disk_matches_reference_model_under_random_operations(ops in prop::collection::vec(disk_op(), 1..60)) {
         let mut harness = Harness::default();

@@ -127,6 +127,7 @@ impl StateMachines {
     /// so the checkers still reject it if a later command has changed it.
     pub(crate) fn snapshot_state(&self, snapshot: Snapshot) -> State {
         let mut state = self.captured_state(snapshot.state);
+        // Index 0 stands for the initial state, so it cannot label a state that a command has changed.
         if self.ignoring_no_ops.contains(&snapshot.state) && (snapshot.last_index > 0 || state.hash == 0) {
             state.applied = state.applied.min(snapshot.last_index);
         }
@@ -189,11 +190,13 @@ impl StateMachines {
         mut on_apply: impl FnMut(Index, Option<Command>, u64),
     ) -> Option<RangeInclusive<Index>> {
         let NodeState { diverged, machine } = &mut self.nodes[node.slot()];
+        // A diverged node never takes the fast path: the same command could give it another result.
         let canonical_applied = if *diverged { 0 } else { self.canonical.applied };
         let (before, mut applied) = (machine.applied, machine.applied);
         while applied < canonical_applied {
             let index = applied + 1;
             let Some(canonical_entry) = checks.first_applied(index) else { break };
+            // Leave a mismatching command to the slow path, which reports it to the checker.
             if commands.next_if_eq(&(index, canonical_entry.command)).is_none() {
                 break;
             }
@@ -240,6 +243,7 @@ impl StateMachines {
         (command, operation): (Command, Operation),
         checks: &Checks,
     ) -> ApplyOutcome {
+        // Skipping deduplication may produce a state that is not on the canonical sequence.
         let machine = self.diverge(node, checks);
         let result = machine.apply_always(index, command, operation);
         ApplyOutcome { result, hash: machine.hash }
@@ -269,6 +273,7 @@ impl StateMachines {
     /// A fully materialized machine with the node's state.
     fn full_machine(&mut self, node: NodeId, checks: &Checks) -> &StateMachine {
         let node_state = &self.nodes[node.slot()];
+        // The shared machine holds only the state at the tip. A lagging node needs its own copy.
         match !node_state.diverged && node_state.machine.applied == self.canonical.applied {
             true => &self.canonical,
             false => self.diverge(node, checks),

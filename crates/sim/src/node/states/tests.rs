@@ -7,7 +7,7 @@ use whitewater_check::types::At;
 
 /// An action on the states.
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum StateOp {
     /// The client of this session issues its next command.
     Invoke(u32),
     /// A node applies this many entries that the cluster has agreed on.
@@ -30,20 +30,20 @@ enum Step {
     Restore(u8, prop::sample::Index),
 }
 
-fn any_op() -> impl Strategy<Value = Step> {
+fn any_op() -> impl Strategy<Value = StateOp> {
     let node = || 0_u8..3;
     let command = || (0_u32..3, 1_u64..5).prop_map(|(client, serial)| Command::new(client, serial));
     prop_oneof![
-        4 => (0_u32..3).prop_map(Step::Invoke),
-        24 => (node(), 1_u64..5).prop_map(|(node, count)| Step::ApplyAgreed(node, count)),
-        1 => (node(), command(), -2_i64..3).prop_map(|(node, command, offset)| Step::ApplyDivergent(node, command, offset)),
-        1 => node().prop_map(Step::NoOp),
-        1 => (node(), command()).prop_map(|(node, command)| Step::ApplyAlways(node, command)),
-        2 => node().prop_map(Step::Crash),
-        2 => (node(), command()).prop_map(|(node, command)| Step::Read(node, command)),
-        2 => prop::option::weighted(0.8, node()).prop_map(Step::NewHandle),
-        1 => (node(), any::<prop::sample::Index>()).prop_map(|(node, handle)| Step::Capture(node, handle)),
-        3 => (node(), any::<prop::sample::Index>()).prop_map(|(node, handle)| Step::Restore(node, handle)),
+        4 => (0_u32..3).prop_map(StateOp::Invoke),
+        24 => (node(), 1_u64..5).prop_map(|(node, count)| StateOp::ApplyAgreed(node, count)),
+        1 => (node(), command(), -2_i64..3).prop_map(|(node, command, offset)| StateOp::ApplyDivergent(node, command, offset)),
+        1 => node().prop_map(StateOp::NoOp),
+        1 => (node(), command()).prop_map(|(node, command)| StateOp::ApplyAlways(node, command)),
+        2 => node().prop_map(StateOp::Crash),
+        2 => (node(), command()).prop_map(|(node, command)| StateOp::Read(node, command)),
+        2 => prop::option::weighted(0.8, node()).prop_map(StateOp::NewHandle),
+        1 => (node(), any::<prop::sample::Index>()).prop_map(|(node, handle)| StateOp::Capture(node, handle)),
+        3 => (node(), any::<prop::sample::Index>()).prop_map(|(node, handle)| StateOp::Restore(node, handle)),
     ]
 }
 
@@ -173,35 +173,35 @@ impl Harness {
         self.checks.first_applied(index).map_or(command, |first| first.command)
     }
 
-    fn execute(&mut self, op: Step) {
+    fn execute(&mut self, op: StateOp) {
         match op {
-            Step::Invoke(client) => self.invoke(client),
-            Step::ApplyAgreed(node, count) => {
+            StateOp::Invoke(client) => self.invoke(client),
+            StateOp::ApplyAgreed(node, count) => {
                 // An earlier `ApplyDivergent` may have reached the highest index that exists.
                 let indexes = (0..count).map(|offset| self.next_index(node).wrapping_add(offset));
                 let commands: Vec<_> = indexes.map(|index| (index, self.agreed_command(index))).collect();
                 self.apply(node, &commands);
             }
-            Step::ApplyDivergent(node, command, offset) => {
+            StateOp::ApplyDivergent(node, command, offset) => {
                 self.apply(node, &[(self.next_index(node).wrapping_add_signed(offset), Some(command))]);
             }
-            Step::NoOp(node) => self.apply(node, &[(self.next_index(node), None)]),
-            Step::ApplyAlways(node, command) => self.apply_always(node, command),
-            Step::Crash(node) => {
+            StateOp::NoOp(node) => self.apply(node, &[(self.next_index(node), None)]),
+            StateOp::ApplyAlways(node, command) => self.apply_always(node, command),
+            StateOp::Crash(node) => {
                 self.machines[usize::from(node)].reset();
                 self.states.reset_node(NodeId(node));
             }
-            Step::Read(node, command) => self.check_read(node, command),
-            Step::NewHandle(node) => self.new_handle(node),
-            Step::Capture(node, handle) if !self.captured.is_empty() => {
+            StateOp::Read(node, command) => self.check_read(node, command),
+            StateOp::NewHandle(node) => self.new_handle(node),
+            StateOp::Capture(node, handle) if !self.captured.is_empty() => {
                 let handle = handle.index(self.captured.len());
                 self.capture(node, handle);
             }
-            Step::Restore(node, handle) if !self.captured.is_empty() => {
+            StateOp::Restore(node, handle) if !self.captured.is_empty() => {
                 let handle = handle.index(self.captured.len());
                 self.restore(node, handle);
             }
-            Step::Capture(..) | Step::Restore(..) => {}
+            StateOp::Capture(..) | StateOp::Restore(..) => {}
         }
     }
 }
@@ -256,18 +256,18 @@ fn node_on_canonical_sequence_stores_no_state_copy() {
     };
     for index in 1..=6 {
         harness.invoke(index % 3);
-        (0..3).for_each(|node| harness.execute(Step::ApplyAgreed(node, 1)));
+        (0..3).for_each(|node| harness.execute(StateOp::ApplyAgreed(node, 1)));
     }
-    harness.execute(Step::Crash(2));
-    harness.execute(Step::ApplyAgreed(2, 4));
+    harness.execute(StateOp::Crash(2));
+    harness.execute(StateOp::ApplyAgreed(2, 4));
     assert_eq!(sizes(&harness), [(false, 0); 3]);
-    harness.execute(Step::NoOp(2));
+    harness.execute(StateOp::NoOp(2));
     assert!(sizes(&harness)[2].0 && sizes(&harness)[2].1 > 0, "it has left the line");
-    harness.execute(Step::Crash(2));
-    harness.execute(Step::ApplyAgreed(2, 4));
+    harness.execute(StateOp::Crash(2));
+    harness.execute(StateOp::ApplyAgreed(2, 4));
     assert_eq!(sizes(&harness)[2], (false, 0), "and comes back to it");
-    harness.execute(Step::NewHandle(Some(2)));
-    harness.execute(Step::ApplyAgreed(2, 2));
+    harness.execute(StateOp::NewHandle(Some(2)));
+    harness.execute(StateOp::ApplyAgreed(2, 2));
     harness.restore(1, 0);
     assert_eq!(sizes(&harness), [(false, 0); 3]);
     let costs_no_copy = matches!(harness.states.captured[0], CapturedState::Canonical(_));

@@ -30,6 +30,7 @@ impl LinkState {
     pub fn apply(&mut self, position: usize, record: &Record) {
         let event = record.event();
         if let TraceEvent::Partitioned { partition } = event {
+            // A partition that spans several records is one fault, and is healed as one.
             match self.faults.last_mut().filter(|_| partition.continues) {
                 Some(fault) => fault.push((position, partition)),
                 None => self.faults.push(vec![(position, partition)]),

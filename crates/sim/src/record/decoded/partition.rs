@@ -40,6 +40,7 @@ impl Partition {
         if let Some(grouping) = pack(groups, listed_nodes) {
             return vec![detail(listed_nodes, grouping)];
         }
+        // The grouping does not fit into one record, so write one record per group.
         let flags = std::iter::once(0).chain(std::iter::repeat(CONTINUES));
         groups.iter().zip(flags).map(|(group, flag)| detail(*group, flag)).collect()
     }
@@ -109,6 +110,7 @@ fn pack(groups: &[u64], listed_nodes: u64) -> Option<u32> {
         if digit == count {
             seen_groups.extend(groups.iter().copied().find(contains_node));
         }
+        // Saturation turns an overflow into a value that the final check rejects.
         packed = packed.saturating_add(weight.saturating_mul(digit as u32));
         weight = weight.saturating_mul(count as u32 + 1);
     }

@@ -124,9 +124,11 @@ impl<S: System> World<S> {
         }
         let (kind, detail) = follow_up.digest_words();
         self.environment.digest.absorb(self.environment.now << 4 | kind, detail);
+        // Without a duration, the fault lasts until another action or the recovery phase ends it.
         if let Some(duration) = duration.filter(|_| follow_up != FollowUp::Nothing) {
             self.schedule_follow_up(duration, follow_up);
         }
+        // An action can make a condition true without any node taking a step.
         self.after_event();
         Some(follow_up)
     }
@@ -162,12 +164,14 @@ impl<S: System> World<S> {
             FollowUp::Deliver(slot) => self.deliver_now(slot),
             FollowUp::Nothing => {}
         }
+        // A follow-up can change anything, so all conditions are evaluated again.
         self.environment.changed_aspects = Aspects::ALL;
         self.after_event();
     }
 
     /// Bitmask of the nodes that an action affects; 0 if it has no target, `None` if no node matches.
     fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
+        // Crashing or pausing a node that is down would count as a fault without being one.
         let needs_live_node =
             matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
         match action.target() {
@@ -209,6 +213,7 @@ impl<S: System> World<S> {
             Action::Crash(_) => follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), Self::crash),
             Action::CrashAfterEffects(_, effects) => {
                 follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), |world, node| {
+                    // Only arms the crash. It happens in the middle of a later step.
                     world.environment.processes[node.slot()].crash_after = Some(*effects);
                 });
             }
@@ -231,6 +236,7 @@ impl<S: System> World<S> {
             Action::Swizzle(_) => self.swizzle(nodes, duration.unwrap_or(0), key),
             Action::Flap(_, period) => {
                 let until = self.environment.now.saturating_add(duration.unwrap_or(0));
+                // A period of 0 would flap forever without time advancing.
                 self.flap(nodes, (*period).max(1), until);
             }
             Action::StallDisk(_) => {
@@ -241,6 +247,7 @@ impl<S: System> World<S> {
             Action::Damage(_) => self.for_each_node(nodes, Self::corrupt_disk),
             Action::Wipe(_) => follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), Self::wipe),
             Action::Drift(_, rate) => {
+                // Remembered so that the recovery phase can restore these clocks.
                 self.nemesis.drifting |= nodes;
                 follow_up = self.inject_each(nodes, FollowUp::ResetClock(nodes), |world, node| {
                     world.set_clock_rate(node, Some(*rate));
@@ -292,7 +299,8 @@ impl<S: System> World<S> {
         self.cut(shape, &[nodes], isolated(nodes, direction))
     }
 
-    /// Cuts links around the `groups` groups of nodes. Returns `None` if there is no link to cut.
+    /// Cuts the links that `reaches` excludes. `groups` describes the cut in the trace. Returns `None`
+    /// if there is no link to cut.
     pub(crate) fn cut(
         &mut self,
         shape: Shape,
@@ -314,6 +322,7 @@ impl<S: System> World<S> {
 
     fn remove_cut(&mut self, id: u32) {
         let network = &mut self.environment.network;
+        // The trace identifies a cut by its position, which must be read before the cut is removed.
         let position = network.cut_ids().take_while(|cut| *cut != id).count();
         if network.remove_cut(id) {
             let remaining = network.cut_ids().len();
@@ -348,6 +357,7 @@ impl<S: System> World<S> {
     }
 
     fn clog_for(&mut self, node: NodeId, duration: Nanos) {
+        // A swizzle schedules its clogs in advance, and none may start once faults have ended.
         if self.recovery.is_none() {
             let follow_up = self.clog(node.bit(), Direction::Both);
             self.log_action(Action::Clog(Target::node(node), Direction::Both), Some(duration));
@@ -364,6 +374,7 @@ impl<S: System> World<S> {
         let mut any_clogged = false;
         for (i, node) in members.into_iter().enumerate() {
             let key = key.subkey(u64::from(node.0));
+            // The last node is always clogged if no other was, so that the fault has an effect.
             if key.draw(0) & 1 == 1 || i == last && !any_clogged {
                 any_clogged = true;
                 let start = between(key.draw(1), 0, half);

@@ -62,7 +62,7 @@ impl Nemesis {
         });
         let reads = plan.chaos.iter().filter_map(Chaos::trigger).map(|trigger| trigger.dependencies());
         Self {
-            trigger_inputs: reads.fold(Aspects::NOTHING, |affected, reads| affected | reads),
+            trigger_inputs: reads.fold(Aspects::NOTHING, |all, reads| all | reads),
             streams: streams.collect(),
             follow_ups: Vec::new(),
             drifting: 0,
@@ -79,6 +79,7 @@ impl Nemesis {
         stream.scheduled += 1;
         let bits = (stream.key.draw_pair(stream.scheduled, DELAY_DRAW) >> 32) as u32;
         let (ChaosTrigger::Every(time) | ChaosTrigger::When(_, time)) = &plan.chaos[index].pace;
+        // At least 1 ns, or a periodic entry would fire forever without time advancing.
         time.sample(bits).max(1)
     }
 
@@ -108,6 +109,7 @@ impl<S: System> World<S> {
         self.environment.interceptor.stragglers.enabled =
             actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
         for index in 0..self.plan.chaos.len() {
+            // Entries with a condition are scheduled when it becomes true.
             if matches!(self.plan.chaos[index].pace, ChaosTrigger::Every(_)) {
                 self.schedule_injection(index);
             }
@@ -123,6 +125,7 @@ impl<S: System> World<S> {
             let Some(predicate) = &self.nemesis.streams[index].trigger else { continue };
             let holds = predicate.holds(&self.view());
             let was_true = std::mem::replace(&mut self.nemesis.streams[index].was_true, holds);
+            // Edge-triggered: a condition that stays true fires only once.
             if holds && !was_true {
                 self.schedule_injection(index);
             }
@@ -140,6 +143,7 @@ impl<S: System> World<S> {
             return;
         }
         let stream = &mut self.nemesis.streams[index as usize];
+        // Counted even if the injection is skipped, so that skipping does not shift later draws.
         stream.fired += 1;
         let (key, count) = (stream.key, stream.fired);
         let Chaos { pick, pace } = &self.plan.chaos[index as usize];
@@ -150,6 +154,7 @@ impl<S: System> World<S> {
                 .lasts
                 .map(|duration| duration.sample((key.draw_pair(count, DURATION_DRAW) >> 32) as u32));
             let target_key = key.subkey(count << 2 | TARGET_DRAW);
+            // A quiet period suspends only faults. Other actions continue.
             let is_suspended = self.environment.now < self.nemesis.quiet_until && pick.act.is_fault();
             if !is_suspended && self.is_survivable(&pick.act, target_key) {
                 self.perform(&pick.act, duration, target_key);
@@ -167,6 +172,7 @@ impl<S: System> World<S> {
         let (Action::Damage(target) | Action::Wipe(target)) = action else { return true };
         let lost_data = self.node_set(|node| self.environment.processes[node.slot()].disk.ever_lost_data);
         let affected = lost_data | self.select_nodes(*target, key).unwrap_or(0);
+        // No Raft can recover once a majority has lost its data, so such a run would test nothing.
         affected.count_ones() <= self.current_members().voters.count_ones().saturating_sub(1) / 2
     }
 }

@@ -28,7 +28,7 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Crashes a process. It loses its memory, and its disk keeps a random subset of unsynced records.
+    /// Crashes a process. It loses its memory, and its disk may lose unsynced records.
     pub(crate) fn crash(&mut self, node: NodeId) {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
@@ -42,11 +42,13 @@ impl<S: System> World<S> {
             CrashMode::All => unsynced,
             CrashMode::Any => process.disk.lose_random_records(process.disk_key),
         };
+        // Survivors go first: the torn record is the first one after them.
         environment.make_durable(node, survivors);
         if environment.crash_survival == CrashMode::Some {
             environment.maybe_tear_write(node);
         }
         environment.processes[node.slot()].disk.discard_unsynced();
+        // Read the role now, because discarding the volatile state resets the observation.
         let (at, observation) = (environment.at(node), environment.observations[node.slot()]);
         if observation.role == Role::Leader {
             environment.gauges.on_leader_crash(observation.term, environment.now);
@@ -74,6 +76,7 @@ impl<S: System> World<S> {
         let process = &mut environment.processes[node.slot()];
         process.blocked = false;
         for effect in process.deferred_effects.drain() {
+            // A deferred send already owns a message slot, which would otherwise leak.
             if let DeferredEffect::Send(slot) = effect {
                 environment.messages.release(slot);
             }
@@ -85,6 +88,7 @@ impl<S: System> World<S> {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
         for input in process.inbox.drain() {
+            // A queued message still owns its slot, which would otherwise leak.
             if let Input::Message(slot) = input {
                 environment.messages.release(slot);
             }
@@ -103,7 +107,7 @@ impl<S: System> World<S> {
         self.for_each_node(nodes, |world, node| {
             world.environment.processes[node.slot()].crash_after = None;
             if !world.environment.processes[node.slot()].up {
-                // Some Rafts resume their leadership, and could hear from no one while they were down.
+                // Some implementations resume leadership after a restart, and heard from no peer while down.
                 world.step_down.on_resume(world.environment.at(node));
                 world.start_node(node);
                 world.drain_inbox(node);
@@ -129,8 +133,10 @@ impl<S: System> World<S> {
             }
             let sync_done = std::mem::take(&mut process.sync_done_while_paused);
             world.environment.record(node, RecordKind::Resumed, Detail::default());
+            // A paused leader could not hear from its peers, so its step-down timeout starts again.
             world.step_down.on_resume(world.environment.at(node));
             if sync_done {
+                // Finish the interrupted step before handling any queued event.
                 world.unblock(node);
             } else {
                 world.drain_inbox(node);
@@ -143,6 +149,7 @@ impl<S: System> World<S> {
     pub(crate) fn force_election_timeout(&mut self, node: NodeId) {
         if self.can_time_out(node) {
             let now = self.environment.now;
+            // Move the deadline too, or the event would be discarded as stale.
             self.environment.processes[node.slot()].timer(TimerId::ELECTION).deadline = now;
             self.receive(node, Input::Timer(TimerId::ELECTION, now));
         } else if self.systems.for_node(node).election_timer() == ElectionTimer::Unforceable {
@@ -157,6 +164,7 @@ impl<S: System> World<S> {
         let [election, interval] = &process.timers;
         let counts_ticks = interval.is_set() || process.custom_timers.iter().any(TimerState::is_set);
         match self.systems.for_node(node).election_timer() {
+            // A tick-based system never sets the election timer, so any other running timer stands in for it.
             ElectionTimer::Simulated => election.is_set() || counts_ticks && !is_leader,
             ElectionTimer::Own => process.up && !is_leader,
             ElectionTimer::Unforceable => false,
@@ -179,6 +187,7 @@ impl<S: System> World<S> {
         let operation = environment.clients.scripted_write(node, environment.now, &environment.keys);
         environment.invoke(&operation);
         self.watch.completions.record_sent(operation.request.command);
+        // A request to a crashed node is lost, but stays in the history as unanswered.
         if environment.processes[node.slot()].up {
             self.log_request(node, operation.request.command);
             self.receive(node, Input::Request(operation.request));
@@ -193,6 +202,7 @@ impl<S: System> World<S> {
         let Some(operation) = started else { return };
         match request {
             ScriptedRequest::Again => {
+                // A retry belongs to an operation that is already in the history.
                 environment.record_client(RecordKind::AskedAgain, node, operation.request.command)
             }
             ScriptedRequest::Get(_)
@@ -213,6 +223,7 @@ impl<S: System> World<S> {
         self.discard_deferred_effects(node);
         let process = &mut self.environment.processes[node.slot()];
         process.disk_failed = false;
+        // The error comes before any queued event, as it would from a failed system call.
         process.inbox.push_front(Input::DiskFailed);
         self.drain_inbox(node);
     }
@@ -263,6 +274,7 @@ impl<S: System> World<S> {
         self.crash(node);
         let environment = &mut self.environment;
         let disk = &mut environment.processes[node.slot()].disk;
+        // Only the wipe of a member can excuse a later stall.
         if is_member {
             self.nemesis.wipes.push(Wipe {
                 node,
@@ -288,7 +300,9 @@ impl<S: System> World<S> {
         let min_timeout = environment.processes[node.slot()]
             .clock
             .to_virtual_duration(environment.timing.election_timeout_min);
+        // The node's timeouts follow its own clock, so the checker's bound changes with the rate.
         environment.checks.set_min_election_timeout(node, min_timeout);
+        // Timers that are already set keep the old rate, so the step-down deadline is unknown.
         self.step_down.untrack(node);
         environment.record(node, RecordKind::ClockRate, Detail { a: u64::from(rate), ..Detail::default() });
         self.check_lease_drift(false);
@@ -305,6 +319,7 @@ impl<S: System> World<S> {
         self.step_down.untrack(node);
         let detail = Detail { a: u64::from(rate), b: delta / 1_000_000, ..Detail::default() };
         environment.record(node, RecordKind::ClockRate, detail);
+        // Leases rely on bounded clock drift (thesis §6.4.1), which a jump violates.
         if environment.leases != Leases::Off {
             environment.leases = Leases::Outrun;
         }
@@ -319,6 +334,7 @@ impl<S: System> World<S> {
         let leases = &mut self.environment.leases;
         if has_leases || *leases != Leases::Off {
             let exceeds_bound = fastest * 100 > slowest * (100 + max_drift_percent);
+            // `max` makes the state sticky: leases never count as sound again once the bound was exceeded.
             *leases = (*leases).max(if exceeds_bound { Leases::Outrun } else { Leases::Sound });
         }
     }

@@ -28,6 +28,7 @@ impl<S: System> World<S> {
         let nodes = self.plan.nodes;
         let all_nodes = self.nodes().fold(0, |set, node| set | node.bit());
         let members = self.current_members();
+        // Quorums are counted over voters only, so learners and non-members do not affect these sizes.
         let voters = members.voters.count_ones() as u8;
         let majority = voters / 2 + 1;
         match target {
@@ -54,6 +55,7 @@ impl<S: System> World<S> {
         };
         let leaders =
             observations.iter().zip(processes).zip((0..).map(NodeId)).filter(|(state, _)| is_leader(state));
+        // A deposed leader may not know of its successor yet, so several nodes can claim the role.
         leaders.max_by_key(|((observation, _), _)| observation.term).map(|(_, node)| node)
     }
 
@@ -75,6 +77,7 @@ impl<S: System> World<S> {
 /// Selects `count` random nodes from `candidates`: those with the lowest of independent per-node draws.
 pub(crate) fn draw_nodes(candidates: u64, count: u8, key: Key) -> u64 {
     let mut remaining = candidates;
+    // Draws are keyed by node, so one more or fewer candidate does not reshuffle the others.
     for _ in usize::from(count)..candidates.count_ones() as usize {
         let nodes = (0..NodeId::MAX as u8).map(NodeId).filter(|node| remaining & node.bit() != 0);
         let Some(excluded) = nodes.max_by_key(|node| key.draw(u64::from(node.0))) else { break };

@@ -52,6 +52,7 @@ impl Timeline {
         let obstacles = vec![None; triggers.len()];
         let mut timeline = Self { key, states, triggers, obstacles, watched_count: 0, permanent: Vec::new() };
         for (index, entry) in plan.actions().enumerate() {
+            // The first action has no predecessor to wait for, and `Whenever` does not wait for one.
             if index == 0 || matches!(entry.due, Trigger::Whenever(..)) {
                 timeline.arm(index);
             }
@@ -139,16 +140,19 @@ impl<S: System> World<S> {
         let key = self.timeline.key.subkey(index as u64);
         let requests = self.request_counts();
         let Some(follow_up) = self.perform(&entry.act, entry.lasts, key) else {
+            // The action cannot run yet. Force a poll, so that it is retried as soon as it can.
             self.environment.changed_aspects = Aspects::ALL;
             self.timeline.obstacles[index] = self.admin_obstacle(&entry.act, key);
             return self.timeline.set_state(index, ActionState::AwaitingTarget);
         };
         self.track_completion(index, requests);
+        // The follow-up identifies the fault, so that the recovery phase can leave it active.
         if entry.standing {
             self.timeline.permanent.push(follow_up);
         }
         self.environment.record_cluster(RecordKind::Act, index as u64 + 1, 0);
         self.timeline.mark_done(&self.plan, index);
+        // The action just armed may have a condition that is already true.
         self.environment.changed_aspects = Aspects::ALL;
         self.after_event();
     }
@@ -170,6 +174,7 @@ impl<S: System> World<S> {
     fn poll_armed_action(&mut self, index: usize) {
         let Some((_, delay)) = self.plan.timeline[index].due.condition() else { return };
         if self.timeline.triggers[index].as_ref().is_some_and(|trigger| trigger.holds(&self.view())) {
+            // Stop polling, or the action would be scheduled again after every step.
             self.timeline.set_state(index, ActionState::Pending);
             self.environment.schedule(delay, ScheduledEvent::Action(index as u32));
         }
@@ -187,6 +192,7 @@ impl<S: System> World<S> {
         };
         if is_runnable {
             self.timeline.set_state(index, ActionState::Pending);
+            // Scheduled instead of run directly, because polling happens at the end of a node's step.
             self.environment.schedule(0, ScheduledEvent::Action(index as u32));
         }
     }

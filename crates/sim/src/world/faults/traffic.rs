@@ -43,6 +43,7 @@ impl<S: System> World<S> {
             TrafficAction::Deliver(messages) => {
                 let messages = self.resolve_endpoints(messages, key)?;
                 let slots = self.matching_slots(&messages);
+                // With no matching message the action fails, and the timeline retries it when there is one.
                 let held = (!slots.is_empty()).then(|| self.environment.take_in_flight(&slots))?;
                 if held > 0 {
                     self.environment.record_cluster(RecordKind::Released, held as u64, 0);
@@ -93,6 +94,7 @@ impl<S: System> World<S> {
             .into_iter()
             .flat_map(|selector| self.environment.matching_in_flight(selector))
             .collect();
+        // Queue order and slot numbers are arbitrary, but `nth` must count in send order.
         slots.sort_by_key(|slot| {
             let Envelope { sent_step, sequence, from, to, is_duplicate, .. } =
                 self.environment.messages[*slot];
@@ -118,23 +120,25 @@ impl<S: System> World<S> {
         Some(follow_up)
     }
 
-    /// Starts a `start_straggle`. It is recorded with all its drawn values, so that shrinking needs no draws.
+    /// Starts a `straggle` fault. It is logged with its drawn values, so that shrinking needs no draws.
     fn start_straggle(
         &mut self,
-        mut start_straggle: Straggle,
+        mut straggle: Straggle,
         duration: Option<Nanos>,
         key: Key,
     ) -> Option<FollowUp> {
-        let messages = self.straggle_selection(&start_straggle, key)?;
+        let messages = self.straggle_selection(&straggle, key)?;
         let timing = self.plan.timing;
+        // The range covers messages that arrive within an election, and ones that outlast it.
         let (min, max) = (timing.election_timeout_min / 4, timing.election_timeout_max.saturating_mul(2));
-        let delay = start_straggle.takes.unwrap_or_else(|| between(key.draw(LATENCY_DRAW), min, max));
+        let delay = straggle.takes.unwrap_or_else(|| between(key.draw(LATENCY_DRAW), min, max));
         let id = self.nemesis.next_id();
-        let straggler = Straggler::new(id, messages.to_filter()?, delay, start_straggle.isolate);
+        let straggler = Straggler::new(id, messages.to_filter()?, delay, straggle.isolate);
         self.environment.interceptor.stragglers.active.push(straggler);
-        (start_straggle.kind, start_straggle.takes) = (messages.kind, Some(delay));
-        (start_straggle.from, start_straggle.to) = (messages.from, messages.to);
-        self.log_action(Action::Traffic(TrafficAction::Straggle(start_straggle)), duration);
+        // Store the drawn values, so that the logged action replays without randomness.
+        (straggle.kind, straggle.takes) = (messages.kind, Some(delay));
+        (straggle.from, straggle.to) = (messages.from, messages.to);
+        self.log_action(Action::Traffic(TrafficAction::Straggle(straggle)), duration);
         Some(FollowUp::EndInterception(id))
     }
 
@@ -157,6 +161,7 @@ impl<S: System> World<S> {
     ) -> Option<FollowUp> {
         let id = self.nemesis.next_id();
         if let Nth::From(nth) = messages.nth {
+            // A plain filter can select only the n-th message, so "from the n-th on" has its own path.
             let selector = MessageFilter { nth: Some(nth), ..select_all(&messages)? };
             self.environment.interceptor.begin_from_nth(id, selector, interference);
             self.log_action(Action::Traffic(TrafficAction::Intercept(messages, interference)), duration);
@@ -221,6 +226,7 @@ fn select_all(messages: &MessageSelector) -> Option<MessageFilter> {
 /// majority of one side, with as few voters of the other side as possible.
 fn majority_without(members: Membership, spared: u64, key: Key) -> u64 {
     let Membership { voters, outgoing, .. } = members;
+    // A joint configuration needs a majority of both sides (§6), so blocking one side is enough.
     let use_outgoing =
         outgoing & !spared != 0 && (voters & !spared == 0 || key.subkey(VOTERS_DRAW).draw(0) & 1 == 1);
     let (side, other) = if use_outgoing { (outgoing, voters) } else { (voters, outgoing) };

@@ -23,6 +23,7 @@ impl<S: System> World<S> {
     pub(super) fn track_last_command(&self, last: LastCommand) -> LastCommand {
         let counters = &self.environment.counters;
         let key = (counters.commits, self.leader_and_term().map_or(0, |(_, term)| term));
+        // A new command or a new leader starts the streak of no-ops again.
         if key == last.key { last } else { LastCommand { key, index: counters.max_applied } }
     }
 
@@ -30,6 +31,7 @@ impl<S: System> World<S> {
     pub(super) fn has_converged(&self) -> bool {
         let Some(leader) = self.leader() else { return false };
         let followers = self.required_followers(leader);
+        // A node that is blocked on a sync has an unfinished step, so its observation is out of date.
         let is_idle =
             |node: NodeId| !self.environment.processes[node.slot()].blocked || self.follows_no_ops(node);
         let is_converged =

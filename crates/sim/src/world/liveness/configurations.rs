@@ -72,11 +72,13 @@ impl CommittedConfigs {
         observation: &Observation,
         processes: &[Process],
     ) -> bool {
+        // The commit index comes from the system under test and may exceed its log.
         let commit_index = observation.commit_index.min(observation.last_index);
         if commit_index <= self.index {
             return false;
         }
         let previous_index = self.recent.index;
+        // Entries that are already compacted cannot be read from the replica.
         if replica.snapshot().0 > self.index {
             let earlier = self.members();
             self.read_compacted(replica, processes);
@@ -98,6 +100,7 @@ impl CommittedConfigs {
     fn read_compacted(&mut self, replica: &impl Observe, processes: &[Process]) {
         let (snapshot_index, term) = replica.snapshot();
         let has_entries = |disk: &&Disk| {
+            // By Log Matching (§5.3), a log with the snapshot's last entry also has the entries before it.
             disk.snapshot().last_index <= self.index && term_at(disk, snapshot_index) == Some(term)
         };
         if let Some(disk) = processes.iter().map(|process| &process.disk).find(has_entries) {
@@ -123,6 +126,7 @@ impl<S: System> World<S> {
                 let disk = &self.environment.processes[other.slot()].disk;
                 disk.snapshot().last_index < index && term_at(disk, index) != Some(term)
             });
+            // The wiped node counts as unaware, because it forgets the entry that ended the configuration.
             members.has_quorum(unaware | node.bit())
         })
     }
@@ -157,6 +161,7 @@ impl<S: System> World<S> {
             let disk = &self.environment.processes[node.slot()].disk;
             (term_at(disk, disk.last_index()), disk.last_index())
         };
+        // Tuples compare by term first, then by length, as the election restriction does.
         self.node_set(|node| last_entry(node) <= last_entry(candidate))
     }
 }

@@ -24,6 +24,7 @@ impl<S: System> World<S> {
     /// recovery, and which quorum was available.
     pub(crate) fn stall_finding(&self) -> Option<Finding> {
         let recovery = self.recovery.filter(|recovery| recovery.end == Some(RecoveryEnd::Stalled))?;
+        // A failed probe has its own, more specific description.
         if let Some(failure) = &self.probes.failure {
             return Some(failure.finding.clone());
         }
@@ -101,6 +102,7 @@ impl<S: System> World<S> {
         }
         let since = self.last_part_start();
         let single_cause = |text: &str| vec![text.to_owned()];
+        // Cluster-wide causes come first, because they would make every follower look stuck.
         if self.healthy_nodes() & !self.live_nodes() != 0 {
             return single_cause("node halts without a fault");
         }
@@ -153,6 +155,7 @@ impl<S: System> World<S> {
     /// The first uncommitted entry of the leader's own term.
     pub(super) fn next_to_commit(&self, leader: NodeId) -> Option<Index> {
         let observation = &self.environment.observations[leader.slot()];
+        // A leader commits only entries of its own term by counting replicas (§5.4.2).
         (observation.commit_index + 1..=observation.last_index)
             .find(|index| self.term_at(leader, *index) == Some(observation.term))
     }
@@ -168,6 +171,7 @@ impl<S: System> World<S> {
         };
         let followers = self.required_followers(leader);
         let holders = followers & self.node_set(|node| self.term_at(node, next) == Some(observation.term));
+        // Replication is not the obstacle if a quorum, or every reachable follower, has the entry.
         if self.can_commit_with(leader, holders) || followers == holders {
             return Err("leader does not commit an entry that a quorum has");
         }
@@ -180,6 +184,7 @@ impl<S: System> World<S> {
             (&self.environment.observations[node.slot()], &self.environment.observations[leader.slot()]);
         let compacted = self.replicas[leader.slot()].as_ref().map_or(0, |replica| replica.snapshot().0);
         let last_term = |node_id| self.term_at(node_id, observation.last_index);
+        // The order matters: each state is reported only if none of the earlier ones applies.
         let state = if observation.last_applied < observation.commit_index {
             return "follower does not apply committed entries".to_owned();
         } else if observation.term > leader_state.term {
@@ -197,7 +202,7 @@ impl<S: System> World<S> {
         } else {
             "does not learn the commit index"
         };
-        let sends = |topic| self.deliveries.any_after(since, leader.bit(), node.bit(), &[topic]);
+        let sends = |class| self.deliveries.any_after(since, leader.bit(), node.bit(), &[class]);
         let sent = match (sends(MessageClass::Entries), sends(MessageClass::Snapshot)) {
             (true, true) => "entries and snapshots",
             (true, false) => "entries",
@@ -205,11 +210,12 @@ impl<S: System> World<S> {
             (false, false) if sends(MessageClass::Heartbeat) || sends(MessageClass::Other) => "no entries",
             (false, false) => return format!("follower {state}; leader sends nothing"),
         };
-        let replies = |topic| self.deliveries.any_after(since, node.bit(), leader.bit(), &[topic]);
+        let replies = |class| self.deliveries.any_after(since, node.bit(), leader.bit(), &[class]);
         let reply = match (
             replies(MessageClass::Rejection),
             replies(MessageClass::Acceptance) || replies(MessageClass::Other),
         ) {
+            // One rejection outweighs any acceptance, since heartbeats may succeed while entries do not.
             (true, _) => "rejects",
             (false, true) => "accepts",
             (false, false) => "is silent",
@@ -226,14 +232,16 @@ impl<S: System> World<S> {
                 configs.iter().all(|config| self.membership.sizes.elects(*config, voters))
             })
         };
+        // Refusing a candidate with an outdated log is correct (§5.4.1), so ignore such candidates.
         let candidates = healthy & self.node_set(can_win);
-        let sends = |topic| self.deliveries.any_after(since, candidates, healthy, &[topic]);
-        let receives = |topic| self.deliveries.any_after(since, healthy, candidates, &[topic]);
+        let sends = |class| self.deliveries.any_after(since, candidates, healthy, &[class]);
+        let receives = |class| self.deliveries.any_after(since, healthy, candidates, &[class]);
         let outcome = |request_kind: &str, grant, refusal| match (receives(refusal), receives(grant)) {
             (true, _) => format!("{request_kind} are refused"),
             (false, true) => format!("{request_kind} are granted or ignored"),
             (false, false) => format!("{request_kind} are ignored"),
         };
+        // Real vote requests show that the pre-vote succeeded, so they are the later obstacle.
         let summary = if sends(MessageClass::VoteRequest) {
             outcome("votes", MessageClass::VoteGrant, MessageClass::VoteRefusal)
         } else if sends(MessageClass::PreVoteRequest) {

@@ -29,6 +29,7 @@ impl MessageClass {
         [Self::Entries, Self::Snapshot, Self::Heartbeat, Self::Other];
 
     fn classify(message: &MessageInfo) -> Self {
+        // A reply whose outcome the system does not report counts as positive.
         let reply = |grant, refusal| if message.granted == Some(false) { refusal } else { grant };
         match message.kind {
             Kind::AppendEntries if message.entries > 0 => Self::Entries,

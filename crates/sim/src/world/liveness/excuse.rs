@@ -15,6 +15,7 @@ impl<S: System> World<S> {
     /// Why Raft does not guarantee recovery in the current state, if it does not.
     pub(crate) fn find_skip_reason(&self) -> Option<String> {
         let faults = self.remaining_faults().join(", ");
+        // A wipe is not an active fault, but its effect remains.
         if faults.is_empty() {
             return self.explain_lost_data();
         }
@@ -25,6 +26,7 @@ impl<S: System> World<S> {
 
     fn explain_no_quorum(&self, faults: &str) -> Option<String> {
         let healthy = self.healthy_nodes();
+        // An established leader can commit without a fully connected quorum, so it has no excuse.
         if self.quorum_among(healthy) != 0 || self.unchallenged_leader().is_some() {
             return None;
         }
@@ -63,9 +65,11 @@ impl<S: System> World<S> {
         let leader = self.leader().filter(|leader| self.suppresses_elections(*leader))?;
         let consequence = "its heartbeats keep the others from electing a new leader";
         if self.can_commit_with(leader, self.healthy_nodes() | leader.bit()) {
+            // The leader has a quorum, so only a fault of its own can excuse it.
             let fault = self.fault_of(leader).filter(|_| !self.is_committing())?;
             return Some(format!("leader {leader} {fault}, and {consequence}"));
         }
+        // A leader with CheckQuorum must step down, so for it this stall is a bug.
         (!self.has_check_quorum(leader)).then(|| {
             format!(
                 "leader {leader} is not connected to a healthy quorum ({faults}), and {consequence}; only a \
@@ -84,6 +88,7 @@ impl<S: System> World<S> {
                 .clock
                 .to_virtual_duration(self.plan.timing.election_timeout_max);
             let last_heard = self.deliveries.last_delivery(leader, node);
+            // A node in a later term rejects the leader's heartbeats, so they do not reset its timer.
             last_heard.is_some_and(|time| environment.now - time <= timeout) && term(node) <= term(leader)
         };
         let following = healthy & self.node_set(follows_leader);
@@ -114,11 +119,13 @@ impl<S: System> World<S> {
                 )
             });
         };
+        // With this option, the system claims to bring wiped followers up to date.
         if self.is_option_enabled(leader, "recover_wiped") {
             return None;
         }
         // A leader's matchIndex never decreases (figure 2), but a later leader starts from 0.
         let wiped = self.wiped_since(term);
+        // The wipe must explain the whole stall, or it could mask a bug on another node.
         let is_cause = match self.is_committing() {
             true => self.lagging_nodes(leader) != 0 && self.lagging_nodes(leader) & !wiped == 0,
             false => self.can_commit_with(leader, healthy) && !self.can_commit_with(leader, healthy & !wiped),

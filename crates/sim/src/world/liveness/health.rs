@@ -22,6 +22,8 @@ impl<S: System> World<S> {
         let process = &self.environment.processes[node.slot()];
         let is_kept_down = self.recovery.is_some_and(|recovery| recovery.kept_down & node.bit() != 0);
         Some(match process.disk.condition {
+            // Being down counts only if the simulator caused it. Otherwise a node could excuse a stall by
+            // halting.
             _ if !process.up && process.disk.damaged => "has a damaged disk",
             _ if !process.up && is_kept_down => "is down",
             _ if process.paused => "is paused",
@@ -82,6 +84,7 @@ impl<S: System> World<S> {
 
     /// `leader`, and the nodes whose links to it carry entries and their acknowledgements.
     pub(crate) fn linked_to(&self, leader: NodeId) -> u64 {
+        // An established leader needs no votes, so blocked vote messages do not matter here.
         let criteria = BlockingCriteria { include_votes: false, ..self.blocking_criteria() };
         let severed = |a, b| self.environment.interceptor.severs(a, b, criteria);
         let linked = self.node_set(|node| {
@@ -111,9 +114,12 @@ impl<S: System> World<S> {
     fn quorum_under(&self, criteria: BlockingCriteria, nodes: u64) -> u64 {
         let connected = |a, b| self.reaches(a, b, criteria) && self.reaches(b, a, criteria);
         let sizes = &self.membership.sizes;
+        // With a fixed configuration, the most up-to-date node of any quorum can win its votes.
         if self.membership.initial_members.is_none() {
             return connected_quorum(&[self.membership.committed.members()], sizes, nodes, connected);
         }
+        // Otherwise each candidate has its own configuration, and needs voters that accept its log
+        // (§5.4.1).
         let quorums = nodes_in_mask(nodes).filter_map(|candidate| {
             let voters = nodes
                 & self.eligible_voters_for(candidate)

@@ -52,6 +52,7 @@ impl<S: System> World<S> {
     #[cold]
     pub(crate) fn detect_livelock(&mut self) -> bool {
         let (now, steps) = (self.environment.now, self.environment.steps);
+        // Time has advanced since the last check, so detection starts over.
         if self.livelock.time != now {
             self.stop_livelock_sampling();
             self.livelock = LivelockDetector {
@@ -64,6 +65,7 @@ impl<S: System> World<S> {
         let (stage, extra_steps) = match self.livelock.stage {
             Stage::Advancing => (Stage::Draining, self.backlog_step_budget()),
             Stage::Draining => {
+                // The run may have no trace. Enable one briefly, to report which event repeats.
                 let trace = &mut self.environment.trace;
                 (Stage::Sampling(trace.set_retention(Keep::All), trace.records().len()), SAMPLE_STEPS)
             }
@@ -84,6 +86,7 @@ impl<S: System> World<S> {
     /// How many steps the current backlog may legitimately take.
     fn backlog_step_budget(&self) -> u32 {
         let waiting = self.backlog().saturating_add(self.environment.messages.in_use() as u64);
+        // One request and one reply per node, for each item of the backlog.
         waiting.saturating_mul(2 * u64::from(self.plan.nodes)).try_into().unwrap_or(u32::MAX)
     }
 

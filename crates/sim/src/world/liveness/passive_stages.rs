@@ -75,6 +75,7 @@ pub(crate) struct PassiveStageState {
 impl<S: System> World<S> {
     /// Begins the first stage, in which the scenario's clients keep running, if it has any.
     pub(super) fn begin_loaded_stage(&mut self) {
+        // Without clients there is no load to commit.
         if self.plan.clients.is_empty() {
             return self.begin_idle_stage();
         }
@@ -86,7 +87,8 @@ impl<S: System> World<S> {
     }
 
     pub(super) fn begin_idle_stage(&mut self) {
-        // Such a leader would handle thousands of stale replies at one instant, which looks like a message storm.
+        // A leader with such a queue would handle thousands of stale replies at one instant, which looks
+        // like a message storm.
         if self.queued_work() > self.timeouts(LONG_QUEUE) {
             return self.skip_stage(TOO_BUSY);
         }
@@ -98,6 +100,7 @@ impl<S: System> World<S> {
     fn poll_stage_after(&mut self, delay: Nanos) {
         let remaining =
             self.recovery.map_or(0, |recovery| recovery.deadline.saturating_sub(self.environment.now));
+        // The last poll falls on the deadline, and time must advance between polls.
         let delay = delay.min(remaining).max(1);
         self.passive_stages.next_poll = self.environment.now.saturating_add(delay);
         self.environment.schedule(delay, ScheduledEvent::PhaseEnd);
@@ -131,13 +134,16 @@ impl<S: System> World<S> {
 
     /// Decides whether the stage continues, if a poll is due.
     pub(super) fn poll_stage(&mut self) {
+        // Earlier stages may have left `PhaseEnd` events in the queue, which are not polls of this one.
         let Some(recovery) = self.recovery.filter(|_| self.environment.now >= self.passive_stages.next_poll)
         else {
             return;
         };
+        // The baseline is taken at the first poll, because earlier commits may have been in flight.
         self.passive_stages.commits.get_or_insert(self.environment.counters.commits);
         let is_past_deadline = self.environment.now >= self.extend_deadline();
         let is_past_grace = is_past_deadline || self.has_lasted(GRACE_TIMEOUTS);
+        // Right after the faults end, an excuse may be transient, so it must outlast the grace period.
         if is_past_grace && self.find_skip_reason().is_some() {
             self.skip_stage("a fault kept the cluster from recovering before the simulator's write");
         } else if recovery.stage == Stage::Loaded {
@@ -167,6 +173,7 @@ impl<S: System> World<S> {
                 Some("the load built a long backlog, and nothing was committed");
             self.begin_idle_stage();
         } else if has_no_load || is_past_deadline && !self.passive_stages.has_writes {
+            // No writes reach the leader, so the lack of commits proves nothing.
             self.replace_stage(Self::begin_idle_stage);
         } else {
             self.continue_stage(is_past_deadline);
@@ -177,6 +184,7 @@ impl<S: System> World<S> {
         let (now, Some(recovery)) = (self.environment.now, self.recovery) else { return false };
         let growth = self.longest_log().saturating_sub(self.passive_stages.longest_log);
         let (elapsed, remaining) = (now - recovery.stage_start.time, recovery.deadline.saturating_sub(now));
+        // Extrapolates the growth so far to the deadline, cross-multiplied to avoid a division.
         growth >= MIN_GROWTH && growth.saturating_mul(remaining) > MAX_GROWTH.saturating_mul(elapsed)
     }
 
@@ -185,6 +193,7 @@ impl<S: System> World<S> {
         let missing = self.missing_entries();
         let before = std::mem::replace(&mut self.passive_stages.missing, missing);
         missing.zip(before).is_some_and(|((term, remaining), (earlier_term, earlier))| {
+            // Polls are one election timeout apart, so the quotient is the remaining time in timeouts.
             term == earlier_term && remaining < earlier && remaining / (earlier - remaining) > SLOW_CATCH_UP
         })
     }
@@ -216,6 +225,7 @@ impl<S: System> World<S> {
             };
         };
         let recently = self.environment.now.saturating_sub(self.timeouts(SILENCE_TIMEOUTS));
+        // A silent leader may be hibernating by design, so let a write wake it instead of failing.
         if self.has_lasted(SILENCE_TIMEOUTS)
             && !self.deliveries.any_after(recently, leader.bit(), live, &MessageClass::SENT_BY_LEADER)
         {
@@ -249,6 +259,7 @@ impl<S: System> World<S> {
     }
 
     fn continue_stage(&mut self, is_past_deadline: bool) {
+        // No innocent explanation applied before the deadline, so the stage has failed.
         if is_past_deadline {
             return self.fail_stage();
         }

@@ -39,12 +39,14 @@ impl CliqueSearch<'_> {
             self.sizes.makes_progress(*members, chosen | candidates)
                 && bound >= self.sizes.election(members.voters.count_ones())
         };
+        // Prune a branch that cannot beat the best clique, or cannot contain a quorum.
         if bound <= self.best.count_ones() || !self.configurations.iter().all(is_possible) {
             return;
         }
         // Choosing the node with the fewest neighbours rules out the most others.
         let pivot = nodes_in_mask(candidates)
             .min_by_key(|node| (candidates & self.neighbours[node.slot()]).count_ones());
+        // If every candidate needs its own colour, the candidates already form a clique.
         match pivot.filter(|_| bound < (chosen | candidates).count_ones()) {
             None => self.best = chosen | candidates,
             Some(node) => {

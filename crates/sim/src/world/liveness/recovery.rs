@@ -103,8 +103,10 @@ impl<S: System> World<S> {
         } else if recovery.end.is_some() {
             // The run is over.
         } else if recovery.probe.is_none() {
+            // The first two stages have no probe write, and are polled instead.
             self.poll_stage();
         } else if self.environment.now >= recovery.deadline {
+            // Repeats are limited, or a cluster that keeps changing leaders would never fail the check.
             if recovery.repeats < MAX_REPEATS && self.new_leader_needs_write(&recovery) {
                 self.recovery = Some(RecoveryState { repeats: recovery.repeats + 1, ..recovery });
                 self.repeat_stage();
@@ -127,6 +129,7 @@ impl<S: System> World<S> {
 
     /// Ends the phase, because a stage or a probe has timed out.
     pub(super) fn fail_stage(&mut self) {
+        // A timeout is a liveness violation only if no injected fault explains it.
         let end = if self.find_skip_reason().is_some() { RecoveryEnd::Skipped } else { RecoveryEnd::Stalled };
         self.recovery = self.recovery.map(|recovery| RecoveryState { end: Some(end), ..recovery });
     }
@@ -139,6 +142,7 @@ impl<S: System> World<S> {
     }
 
     fn end_faults(&mut self) {
+        // Metrics and `before_recovery` describe the scenario, so capture them before any repair.
         self.environment.gauges.stop(self.environment.now, self.environment.clients.answer_count());
         self.evaluate_before_recovery();
         if !self.plan.settles {
@@ -153,6 +157,7 @@ impl<S: System> World<S> {
         self.release_held(|interceptor| interceptor.end_all_but(&permanent.interceptions));
         self.environment.record_cluster(RecordKind::Settling, remaining as u64, 0);
         self.recovery = Some(RecoveryState { started_at: self.environment.now, ..RecoveryState::default() });
+        // The stage must exist before nodes recover, because their first steps run immediately.
         self.begin_loaded_stage();
         self.recover_nodes(&permanent);
     }
@@ -178,6 +183,7 @@ impl<S: System> World<S> {
         let spare_nodes = if may_crash { 0 } else { left_out & self.live_nodes() };
         let kept_down = left_out & !spare_nodes;
         self.recovery = self.recovery.map(|recovery| RecoveryState { kept_down, spare_nodes, ..recovery });
+        // Logged first, because the log needs to know which nodes are down now.
         self.log_recovery_start(all_nodes & !kept_down, kept_down);
         self.for_each_node(kept_down, Self::crash);
         self.resume(all_nodes & !kept_down & !permanent.paused);
@@ -189,10 +195,12 @@ impl<S: System> World<S> {
     /// permanent faults disconnect that quorum.
     fn draw_required_nodes(&self, preferred: u64) -> u64 {
         let (recoverable, key) = (self.recoverable_nodes(), self.environment.keys.key(Purpose::Settle, 0));
+        // With membership changes, the configuration that needs a quorum can still change.
         if self.membership.initial_members.is_some() || key.draw(0) & 1 == 0 {
             return recoverable;
         }
         let (sizes, nodes) = (&self.membership.sizes, u32::from(self.plan.nodes));
+        // A system may use different quorums for elections and commits, and needs both.
         let size = sizes.election(nodes).max(sizes.commit(nodes)) as u8;
         let first = draw_nodes(recoverable & preferred, size, key.subkey(1));
         let quorum =
@@ -236,6 +244,7 @@ impl<S: System> World<S> {
         }
         self.recovery = Some(RecoveryState {
             probe,
+            // In the last stage, only nodes that cannot restart are excused for being down.
             kept_down: if stage == Stage::Complete { !self.recoverable_nodes() } else { recovery.kept_down },
             first_leader: self.leader_and_term(),
             stage_start,
@@ -244,6 +253,7 @@ impl<S: System> World<S> {
             stage,
             ..recovery
         });
+        // The cluster may already satisfy the new stage, so check it even if nothing changes.
         self.environment.changed_aspects = Aspects::ALL;
     }
 
@@ -267,6 +277,7 @@ impl<S: System> World<S> {
         let has_changes = self.membership.initial_members.is_some();
         // A candidate may have to gain a whole timeout on a voter whose configuration omits it.
         let needed = round_trip.max(if has_changes { timing.election_timeout_max / 2 } else { 0 });
+        // A range narrower than a round trip makes repeated split votes likely (§5.2).
         let multiplier = if (1..needed).contains(&range) {
             SPLIT_VOTE_TIMEOUTS
         } else if has_changes {
@@ -286,6 +297,7 @@ impl<S: System> World<S> {
     /// The highest last index in any node's memory or on any disk.
     pub(super) fn longest_log(&self) -> Index {
         let in_memory = self.environment.observations.iter().map(|observation| observation.last_index);
+        // A crashed node has no observation, but its log on disk still has to be replicated.
         let on_disk = self.environment.processes.iter().map(|process| process.disk.last_index());
         in_memory.chain(on_disk).max().unwrap_or(0)
     }
@@ -306,6 +318,7 @@ impl<S: System> World<S> {
         let Some(&RecoveryState { stage, probe, last_command, .. }) = self.recovery.as_ref() else {
             return false;
         };
+        // Under load the followers always trail the leader, so one commit passes the stage.
         if stage == Stage::Loaded {
             if self.has_committed_under_load() {
                 self.begin_idle_stage();
@@ -313,6 +326,7 @@ impl<S: System> World<S> {
             return false;
         }
         let is_answered = probe.is_none_or(|probe| self.environment.clients.is_answered(probe));
+        // The convergence check is costly, so it runs only if its result could have changed.
         if !is_answered || self.probes.is_active() || !self.take_changes() {
             return false;
         }
@@ -334,6 +348,7 @@ impl<S: System> World<S> {
         }
         // Later elections are caused by the simulator, so they must not count as completed transfers.
         self.requests.close_transfers();
+        // Try each remaining stage in order. One that does not apply falls through to the next.
         let continues = stage == Stage::Recovered
             && (self.start_probe(false) || self.crash_spares_or_leader())
             || stage != Stage::Complete && self.restart_all();
@@ -365,6 +380,7 @@ impl<S: System> World<S> {
         self.log_action(Action::Restart(Target::Nodes(down)), None);
         self.restart(down);
         self.after_event();
+        // No new write is sent: restarted nodes must catch up without one.
         self.begin_stage(Stage::Complete, self.recovery.and_then(|recovery| recovery.probe));
         true
     }
@@ -383,6 +399,7 @@ impl<S: System> World<S> {
     /// Crashes `nodes` until the last stage, if the others contain a connected quorum. Returns true if
     /// it did.
     fn crash_if_quorum_remains(&mut self, nodes: u64) -> bool {
+        // Raft guarantees progress only with a quorum, so the check must never take it away.
         let is_possible =
             nodes != 0 && self.would_have_quorum(self.live_nodes() & self.healthy_nodes() & !nodes);
         let Some(recovery) = self.recovery.filter(|_| is_possible) else { return false };
@@ -408,6 +425,7 @@ impl<S: System> World<S> {
     pub(crate) fn is_committing(&self) -> bool {
         self.recovery.is_some_and(|recovery| match recovery.probe {
             Some(probe) => self.environment.clients.is_answered(probe),
+            // The loaded stage ends at its first commit, so while it lasts nothing has been committed.
             None => recovery.stage == Stage::Idle && self.has_committed_while_idle(),
         })
     }
@@ -417,6 +435,7 @@ impl<S: System> World<S> {
         let Some(recovery) = self.recovery else { return 0 };
         let checks = &self.environment.checks;
         let commands = (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)?.command);
+        // Commands that no client issued, such as configuration entries, are not scenario load either.
         let is_late = |command: &Command| {
             checks
                 .history()

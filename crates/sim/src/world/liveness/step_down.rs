@@ -1,13 +1,14 @@
-//! Judges whether leaders step down in time (thesis §6.2): a leader that hears no majority does not lead for longer than
-//! it promises.
+//! Checks that a leader which does not hear from a majority steps down within the timeout that it
+//! declares (CheckQuorum, thesis §6.2).
 //!
-//! The world judges this because it knows when a process could act and how fast its clock runs. It asks a new leader
-//! for its promise. Without a promise nothing is remembered, and a step costs one look at an empty set. A leader is judged
-//! when one of its timers runs out, because it need not look at its clock in other steps.
+//! The simulator does this check, because it knows when a process could run and how fast its clock
+//! is. It asks each new leader for its timeout. A leader without one is not tracked, which costs one
+//! bitmask test per step. A leader is checked only when one of its timers fires, because it need not
+//! read its clock in other steps.
 //!
-//! A wait for the disk does not count, because the process can neither hear nor step down. After a pause or a restart, waiting
-//! begins anew, and also when the members of the cluster change. A leader whose clock changes its rate is not judged any more,
-//! because the timers that it has set keep the old rate.
+//! Time blocked on the disk does not count, because the process can neither receive messages nor step
+//! down. The timeout restarts after a pause, a restart or a membership change. A leader whose clock
+//! rate changes is no longer checked, because the timers that it has set keep the old rate.
 
 use crate::node::clock::Clock;
 use crate::replica::System;
@@ -65,6 +66,7 @@ impl StepDownMonitor {
     /// Records that a leader handles a message. `term` is 0 if the system does not report terms.
     #[cold]
     pub(crate) fn on_message(&mut self, at: At, from: NodeId, term: Term) {
+        // A message from another term does not show that the sender follows this leader.
         if let Some(leader) = self.leader_mut(at.node).filter(|leader| term == leader.term || term == 0) {
             leader.contacts[from.slot()] = LastContact { at, since: at.time, has_message: true };
         }
@@ -86,11 +88,12 @@ impl StepDownMonitor {
         }
     }
 
-    /// The process continues after a pause or a crash.
+    /// Restarts the timeout of a process that continues after a pause or a crash.
     #[cold]
     pub(crate) fn on_resume(&mut self, at: At) {
         if let Some(leader) = self.leader_mut(at.node) {
             leader.contacts.fill(LastContact { at, since: at.time, has_message: false });
+            // The timeout has just restarted, so earlier blocked time must not be credited as well.
             leader.blocked_since = leader.blocked_since.map(|_| at.time);
         }
     }
@@ -144,10 +147,12 @@ impl TrackedLeader {
         if self.members.has_quorum(in_time) || sizes.commits(self.members, in_time) {
             return None;
         }
-        let half = self.members.set_without_majority(in_time);
-        let needed = majority(half.count_ones()) - u32::from(half & self.node.bit() != 0);
+        // In a joint configuration, report the voter set in which the majority is missing.
+        let voter_set = self.members.set_without_majority(in_time);
+        // The leader counts toward the majority only if it is a voter in that set (§6).
+        let needed = majority(voter_set.count_ones()) - u32::from(voter_set & self.node.bit() != 0);
         let needed = needed as usize;
-        let mut peers: Vec<_> = self.peers().filter(|(peer, _)| half & peer.bit() != 0).collect();
+        let mut peers: Vec<_> = self.peers().filter(|(peer, _)| voter_set & peer.bit() != 0).collect();
         peers.sort_by_key(|(_, contact)| Reverse(contact.since));
         // Until it heard from the last of these, the leader had a majority.
         let ((peer, last), more_recent) = peers[..needed].split_last()?;
@@ -178,6 +183,7 @@ impl<S: System> World<S> {
             self.step_down.leader_mut(at.node).filter(|leader| is_leader && leader.term == observation.term);
         let environment = &mut self.environment;
         let Some(leader) = leader else {
+            // The node is untracked, deposed or in a new term. If it leads, tracking starts afresh.
             self.step_down.untrack(at.node);
             let replica =
                 self.replicas[at.node.slot()].as_ref().filter(|_| is_leader && environment.checks_enabled);
@@ -187,10 +193,12 @@ impl<S: System> World<S> {
             return;
         };
         leader.unblock(at.time);
+        // The leader has had no chance to hear from a majority of the new configuration yet.
         if leader.members != members {
             leader.members = members;
             leader.contacts.fill(LastContact { at, since: at.time, has_message: false });
         }
+        // A leader need not read its clock unless a timer fires, so only then can it be overdue.
         if leader.last_timer_step != at.step {
             return;
         }
@@ -199,6 +207,7 @@ impl<S: System> World<S> {
             leader.overdue_evidence(at, &environment.processes[at.node.slot()].clock, &self.membership.sizes)
         {
             environment.checks.report_evidence(Property::StepsDownInTime, at, evidence);
+            // Report each leadership only once.
             self.step_down.untrack(at.node);
         }
     }

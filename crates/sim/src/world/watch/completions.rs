@@ -84,6 +84,7 @@ impl Completions {
 
     /// Notes that a `request` action sends this command.
     pub(crate) fn record_sent(&mut self, command: Command) {
+        // Most scenarios have no entry with an ID, and need not keep their commands.
         if !self.entries.is_empty() {
             self.commands.push((command, false));
         }
@@ -135,12 +136,14 @@ impl<S: System> World<S> {
             return;
         };
         let mut counts = before.0.into_iter().zip(self.request_counts().0);
+        // The first kind that grew wins, so a replacement is tracked instead of its changes.
         let state = match counts.find(|(before, now)| now.1 > before.1) {
             Some(((kind, start), (_, end))) => {
                 self.watch.completions.pending += 1;
                 CompletionState::Pending { kind, requests: start..end, since: self.environment.now }
             }
             None if self.transfers_to_leader(&self.plan.timeline[timeline_index].act) => {
+                // No request was sent, but the transfer's goal already holds.
                 CompletionState::Completed { elapsed: 0 }
             }
             None => CompletionState::NotRequested,
@@ -199,6 +202,7 @@ impl<S: System> World<S> {
                     self.is_declined(*kind, request) || self.is_request_complete(*kind, request, elapsed)
                 })
             {
+                // A refusal counts as a response, but the entry stays pending because a retry may complete it.
                 self.watch.completions.entries[index].response_time = Some(elapsed);
                 self.wake_conditions();
             }

@@ -94,10 +94,12 @@ impl<S: System> World<S> {
             self.notify_observer();
         }
         let markers = self.environment.checks.markers().seen();
+        // The checker counts markers without setting a change flag, so detect new ones here.
         if self.watch.markers != markers {
             self.watch.markers = markers;
             self.environment.changed_aspects |= Aspects::MARKERS;
         }
+        // During recovery, conditions no longer apply and the liveness check consumes the change flags.
         if self.environment.changed_aspects != Aspects::NOTHING && self.recovery.is_none() {
             self.evaluate_changed_conditions();
         }
@@ -106,6 +108,7 @@ impl<S: System> World<S> {
     /// Must be called when a client has received a response, which is neither a step nor an action.
     #[inline]
     pub(crate) fn after_response(&mut self, command: Command) {
+        // `|` instead of `||`, because both calls update state.
         if self.watch.completions.any_pending() && (self.record_response(command) | self.poll_completions()) {
             self.after_event();
         }
@@ -127,6 +130,7 @@ impl<S: System> World<S> {
         let mut expectations = std::mem::take(&mut self.watch.expectations);
         for expectation in &mut expectations {
             if expectation.reads.intersects(changed) && expectation.condition.holds(&self.view()) {
+                // Only the first occurrence matters, so stop watching the condition.
                 (expectation.first_seen, expectation.reads) = (Some(self.environment.now), Aspects::NOTHING);
             }
         }
@@ -177,9 +181,11 @@ impl<R: Replica> ClusterView for View<'_, R> {
     /// same entries. Nodes that are neither in the leader's configuration nor in the committed one are
     /// ignored.
     fn logs_equal(&self) -> bool {
-        let Environment { observations: looks, processes, .. } = self.environment;
-        let leaders =
-            looks.iter().zip(self.replicas).filter(|(observation, _)| observation.role == Role::Leader);
+        let Environment { observations, processes, .. } = self.environment;
+        let leaders = observations
+            .iter()
+            .zip(self.replicas)
+            .filter(|(observation, _)| observation.role == Role::Leader);
         let leader =
             leaders.max_by_key(|(observation, _)| observation.term).and_then(|(_, replica)| replica.as_ref());
         let members = leader.and_then(Observe::membership).map_or(u64::MAX, Membership::all_nodes);
@@ -187,6 +193,7 @@ impl<R: Replica> ClusterView for View<'_, R> {
         let member_nodes = (0..).zip(processes.iter().zip(self.replicas));
         let member_nodes =
             member_nodes.filter(|(node, _)| members & NodeId(*node).bit() != 0).map(|(_, state)| state);
+        // A node in mid-step may have a log that is not yet durable or checked.
         if member_nodes.clone().any(|(process, _)| process.up && process.blocked) {
             return false;
         }
@@ -194,12 +201,14 @@ impl<R: Replica> ClusterView for View<'_, R> {
         let Some(first) = live.next() else { return false };
         let last = first.look().last_index;
         live.all(|replica| {
+            // Nodes compact at different indexes, so compare only the entries that both still have.
             let snapshot_index = first.snapshot().0.max(replica.snapshot().0);
             replica.look().last_index == last
                 && snapshot_index <= last
                 && first
                     .term(snapshot_index)
                     .is_none_or(|term| replica.term(snapshot_index).is_none_or(|other| term == other))
+                // Compare from the end, where logs are most likely to differ.
                 && (snapshot_index..last)
                     .rev()
                     .all(|prev_index| first.entry(prev_index + 1) == replica.entry(prev_index + 1))

@@ -65,22 +65,24 @@ struct FuzzThread<'a> {
 impl FuzzThread<'_> {
     /// Completes and records one run. Returns `None` if none is left or the run was cancelled.
     fn run_next_seed(&mut self) -> Option<()> {
+        // Fill every slot before waiting, so that the runs overlap as much as possible.
         while self.interleaved.has_free_slot()
             && let Some(assignment) = self.next_assignment()
         {
-            self.start(assignment);
+            self.start_interleaved(assignment);
         }
-        let (assignment, interleaved) = match self.interleaved.any_running().copied() {
+        let (assignment, interleaved_run) = match self.interleaved.any_running().copied() {
+            // Nothing is interleaved, so `complete` runs the next seed alone.
             None => (self.next_assignment()?, None),
             Some(RunAssignment { job, seed, .. }) => {
                 self.shared.listener.begins(self.index, &self.shared.jobs[job], seed);
                 match self.with_status(job, seed, |thread| thread.interleaved.wait())? {
                     Ok((assignment, run)) => (assignment, Some(run)),
-                    Err(aborted) => return self.repeat_alone(aborted),
+                    Err(aborted) => return self.rerun_aborted(aborted),
                 }
             }
         };
-        let run = self.complete(assignment, interleaved)?;
+        let run = self.complete(assignment, interleaved_run)?;
         self.finish(assignment, run);
         Some(())
     }
@@ -88,7 +90,7 @@ impl FuzzThread<'_> {
     /// Reruns, one at a time, the runs that were aborted by a process failure. If none reproduces it,
     /// the failure still counts: one aborted run keeps its original result and is reported as
     /// nondeterministic.
-    fn repeat_alone(
+    fn rerun_aborted(
         &mut self,
         AbortedRuns { mut keys, results }: AbortedRuns<RunAssignment, FinishedRun>,
     ) -> Option<()> {
@@ -100,6 +102,7 @@ impl FuzzThread<'_> {
         keys.sort_by_key(|assignment| failed_run.as_ref().is_some_and(|run| is_run_of(assignment, run)));
         for assignment in keys {
             let solo_run = self.complete(assignment, None)?;
+            // A solo run reproduced a failure, so the interleaved one is no longer needed as evidence.
             failed_run.take_if(|_| solo_run.has_panicked());
             self.finish(
                 assignment,
@@ -117,6 +120,7 @@ impl FuzzThread<'_> {
             Some(buffer) => buffer.finish(assignment.ticket, run, |run| {
                 let failed = self.record(run);
                 if failed {
+                    // The runs still in progress have later tickets and would be discarded anyway.
                     shared.cancel_runs();
                 }
                 failed
@@ -128,13 +132,14 @@ impl FuzzThread<'_> {
         let take = || locked(&self.shared.queue).take();
         let (ticket, (job, seed)) = self.worker.next_run(|| match &self.shared.fail_fast {
             None => Some((0, take()?)),
+            // Block only if this thread has no run in progress: the window may be waiting for one.
             Some(buffer) => buffer.start(self.interleaved.any_running().is_none(), take),
         })?;
         Some(RunAssignment { ticket, job, seed })
     }
 
     /// Starts an interleaved run.
-    fn start(&mut self, assignment: RunAssignment) {
+    fn start_interleaved(&mut self, assignment: RunAssignment) {
         let (RunAssignment { job, seed, .. }, settings) = (assignment, self.shared.options.settings);
         let batch = self.shared.jobs[job].batch();
         let (plan, exemptions) = (batch.plan(seed), batch.scenario.exemptions().clone());
@@ -151,32 +156,41 @@ impl FuzzThread<'_> {
     fn complete(
         &mut self,
         RunAssignment { job, seed, .. }: RunAssignment,
-        interleaved: Option<FinishedRun>,
+        interleaved_run: Option<FinishedRun>,
     ) -> Option<FinishedRun> {
         if self.worker.is_cancelled() {
             return None;
         }
         let must_repeat = is_determinism_checked(&self.shared.jobs[job].batch(), seed);
-        if !must_repeat && interleaved.is_some() {
-            return interleaved;
+        if !must_repeat && interleaved_run.is_some() {
+            return interleaved_run;
         }
-        let Some(first) = interleaved.as_ref().and_then(FinishedRun::digest) else {
-            return self.run(job, seed, must_repeat);
+        // Without an interleaved digest to compare with, a determinism check needs two solo runs.
+        let Some(interleaved_digest) = interleaved_run.as_ref().and_then(FinishedRun::digest) else {
+            return self.run_alone(job, seed, must_repeat);
         };
-        let solo_run = self.run(job, seed, false)?;
-        let Some(second) = solo_run.digest().filter(|second| *second != first) else { return Some(solo_run) };
+        let solo_run = self.run_alone(job, seed, false)?;
+        let Some(solo_digest) = solo_run.digest().filter(|solo_digest| *solo_digest != interleaved_digest)
+        else {
+            return Some(solo_run);
+        };
         // Runs that interfere are reported as nondeterministic. Two solo runs may also locate the step.
-        let mut repeated_run = self.run(job, seed, true)?;
+        let mut repeated_run = self.run_alone(job, seed, true)?;
         if let Ok((_, difference)) = &mut repeated_run.result {
-            difference.get_or_insert(Difference { seed, step: None, digests: (first, second) });
+            difference.get_or_insert(Difference {
+                seed,
+                step: None,
+                digests: (interleaved_digest, solo_digest),
+            });
         }
         Some(repeated_run)
     }
 
     /// Runs a seed alone. Returns `None` if the run was cancelled.
-    fn run(&mut self, job: usize, seed: u64, twice: bool) -> Option<FinishedRun> {
+    fn run_alone(&mut self, job: usize, seed: u64, twice: bool) -> Option<FinishedRun> {
         let shared = self.shared;
         let batch = shared.jobs[job].batch();
+        // The count is part of the heartbeat, which tells the watchdog that the thread is not stuck.
         self.runs_started += 1;
         let run = self.with_status(job, seed, |thread| {
             shared.listener.begins(thread.index, &shared.jobs[job], seed);

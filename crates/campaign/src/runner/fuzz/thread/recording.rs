@@ -22,12 +22,14 @@ impl FuzzThread<'_> {
     pub(super) fn record(&mut self, mut run: FinishedRun) -> bool {
         let (shared, state, job, seed) = (self.shared, self.state, run.job, run.seed);
         let batch = shared.jobs[job].batch();
+        // A rejected seed is not a failure. It is counted so that a resumed campaign skips it.
         let Ok((verdict, difference)) = &mut run.result else {
             locked(&shared.skipped)[job] += 1;
             return run.add_to(&mut locked(&state.summaries)[job], batch.scenario, &shared.causes);
         };
         let outcome = verdict.outcome();
         let needs_rerun = match outcome {
+            // Violations are grouped by causal trail, which needs the full trace of a rerun.
             Outcome::Violated => true,
             // A replay has a higher event limit than a campaign, so it would not end at the same step.
             Outcome::Unmet if verdict.events >= shared.options.settings.max_events => false,
@@ -44,6 +46,7 @@ impl FuzzThread<'_> {
         shared.causes.add_exercised(run.exercised);
         state.runs_done.fetch_add(1, Ordering::Relaxed);
         state.virtual_time.fetch_add(verdict.time, Ordering::Relaxed);
+        // A stall is left out here, because progress reports count it under its property.
         state
             .unmet_runs
             .fetch_add(u64::from(outcome == Outcome::Unmet && verdict.stalled.is_none()), Ordering::Relaxed);
@@ -63,12 +66,12 @@ impl FuzzThread<'_> {
             return false;
         };
         let mut groups = locked(&self.shared.groups);
-        let is_known = groups[job].placement(&group) == Placement::Counted;
-        if is_known {
+        let is_counted = groups[job].placement(&group) == Placement::Counted;
+        if is_counted {
             self.shared.listener.failed(&group);
             groups[job].add(group);
         }
-        is_known
+        is_counted
     }
 
     /// Reruns a failing seed to the end of its plan and adds it to its group. Returns the difference if
@@ -100,6 +103,7 @@ impl FuzzThread<'_> {
         let settings = Settings { keep, ladder: true, stop_early: false, ..self.shared.options.settings };
         let plan = batch.plan(seed);
         let verdict = self.worker.new_runner(batch).run(plan.clone(), &settings).ok()?;
+        // A rerun that was cancelled or ran out of memory is incomplete and cannot become a capsule.
         (!self.worker.is_cancelled() && !memory::ran_out_of_memory(&verdict)).then_some((plan, verdict))
     }
 
@@ -124,11 +128,13 @@ impl FuzzThread<'_> {
         let Job { scenario, file, schema, .. } = &self.shared.jobs[job];
         let Some(mut group) = FailureGroup::from_verdict(file, verdict) else { return };
         let name = group.file_name(scenario.name());
+        // Hold the lock while writing, so that a larger run cannot overwrite a smaller one's capsule.
         let mut groups = locked(&self.shared.groups);
         if groups[job].placement(&group) == Placement::Smallest {
             let text = capsule(batch, plan, verdict, &finding, schema.as_deref());
             match self.shared.listener.capsule(&name, &text) {
                 Ok(path) => group.capsule = Some(path),
+                // The campaign continues without the capsule, and reports the first such error at the end.
                 Err(error) => _ = locked(&self.shared.capsule_error).get_or_insert_with(|| error.to_string()),
             }
         }

@@ -51,6 +51,7 @@ impl Attempts {
 impl<S: System> World<S> {
     pub(super) fn new_attempts(&self, leader: NodeId) -> Attempts {
         let start = At { time: self.environment.now, step: self.environment.steps, node: leader };
+        // A scenario's limit can only lengthen a probe, which needs time for several attempts.
         let timeout = self.default_stage_timeout(self.backlog()).max(self.plan.settle_within.unwrap_or(0));
         Attempts { start, timeout, next_attempt_at: start.time, count: 0 }
     }

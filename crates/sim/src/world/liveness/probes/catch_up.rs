@@ -89,6 +89,7 @@ impl<S: System> World<S> {
         let (last_term, last_commit) = std::mem::replace(&mut self.probes.lag.leader, (term, commit));
         for node in self.nodes() {
             let (position, (before, samples)) = (self.log_position(node), self.probes.lag.nodes[node.slot()]);
+            // Stuck means no progress while one leader kept committing entries that the node could receive.
             let is_stuck = position == before
                 && term == last_term
                 && (position.1 + 1..commit).contains(&last_commit)
@@ -110,7 +111,9 @@ impl<S: System> World<S> {
     pub(super) fn catch_up_probe(&mut self) -> Option<CatchUpProbe> {
         let (node, lag) = self.probes.lag.suspect.take()?;
         let is_follower = self.required_followers(self.leader()?) & self.available_nodes() & node.bit() != 0;
+        // The probe crashes the node, so the others must be able to commit without it.
         if !is_follower || !self.would_have_quorum(self.available_nodes() & !node.bit()) {
+            // A node that has left the cluster need not catch up, so nothing is left unchecked.
             if self.membership.committed.members().all_nodes() & node.bit() != 0 {
                 self.probes.omit(Stall::CatchUp);
             }
@@ -142,18 +145,22 @@ impl<S: System> World<S> {
                 self.log_action(Action::Restart(Target::node(node)), None);
                 self.restart(node.bit());
                 self.after_event();
+                // The window may have ended first, so the target is what the cluster has actually applied.
                 (probe.target, probe.phase) = (applied, Phase::Loaded(current));
             }
             Phase::Loaded(_) if has_caught_up || elapsed >= window.saturating_mul(3) => {
+                // A node that was never stuck for a whole window is slow at worst, not starved.
                 self.environment.clients.close();
                 return ProbeStatus::Finished;
             }
             Phase::Loaded(standstill)
                 if (standstill.position, standstill.leader) != (current.position, current.leader) =>
             {
+                // Progress or a new leader starts the window again.
                 probe.phase = Phase::Loaded(current);
             }
             Phase::Loaded(standstill) if now - standstill.since >= window => {
+                // Stop the load, to find out whether it is the cause.
                 self.environment.clients.close();
                 probe.phase = Phase::Unloaded(standstill, now, applied - standstill.applied);
             }
@@ -163,6 +170,7 @@ impl<S: System> World<S> {
             }
             Phase::Unloaded(standstill, stopped, entries) if has_caught_up => {
                 let is_linked = |(leader, _): &(NodeId, Term)| self.linked_to(*leader) & node.bit() != 0;
+                // It is starvation only if a leader that could reach the node kept committing.
                 let Some((leader, _)) = standstill.leader.filter(|leader| entries > 0 && is_linked(leader))
                 else {
                     return ProbeStatus::Finished;

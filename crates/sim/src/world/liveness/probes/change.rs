@@ -55,10 +55,12 @@ impl<S: System> World<S> {
             (self.membership.committed.members(), self.available_with(Ability::Members));
         let desired = self.requests.unfinished_changes(since).find_map(|request| {
             let desired = request.change.apply_to(committed);
+            // The probe may fail only through the system's fault, so all nodes involved must be available.
             let is_feasible =
                 desired.voters != 0 && (desired.all_nodes() | committed.all_nodes()) & !capable_nodes == 0;
             (is_feasible && desired != committed).then_some(desired)
         })?;
+        // Only one change is probed per run.
         self.requests.are_changes_probed = true;
         Some(self.new_change_probe(Goal::Requested, desired))
     }
@@ -76,9 +78,11 @@ impl<S: System> World<S> {
     pub(super) fn poll_change(&mut self, probe: &mut ChangeProbe, attempts: &mut Attempts) -> ProbeStatus {
         let committed = self.membership.committed.members();
         let has_changed = !committed.is_joint() && committed != probe.series.committed;
+        // Any committed change shows liveness, unless the goal is the scenario's own change.
         if committed == probe.desired || has_changed && probe.goal != Goal::Requested {
             return ProbeStatus::Finished;
         }
+        // A system that changes one node at a time (thesis §4.1) has completed a stage.
         if has_changed {
             probe.series = self.new_series();
         }
@@ -102,6 +106,8 @@ impl<S: System> World<S> {
         }
         let Some(leader) = self.next_attempt(attempts) else { return ProbeStatus::Pending };
         let RequestSeries { request_count, refused_before, .. } = probe.series;
+        // Every request was refused, so the change may be unsupported. Leaving a joint configuration is
+        // never optional.
         if request_count >= MAX_REFUSALS && refused - refused_before >= request_count && !committed.is_joint()
         {
             let Some(desired) = self.substitute_change(leader, attempts.count / MAX_REFUSALS) else {
@@ -118,6 +124,7 @@ impl<S: System> World<S> {
     /// The committed configuration with one voter more or less. Each `round` picks the next node.
     fn substitute_change(&self, leader: NodeId, round: u64) -> Option<Membership> {
         let Membership { voters, learners, .. } = self.membership.committed.members();
+        // Never remove the leader, which a system may refuse, or the only voter.
         let nodes = self.available_with(Ability::Members)
             & self.node_set(|node| node != leader && node.bit() != voters);
         let node = nodes_in_mask(nodes).nth(round.checked_rem(u64::from(nodes.count_ones()))? as usize)?;

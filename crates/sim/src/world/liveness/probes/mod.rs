@@ -87,7 +87,7 @@ impl<S: System> World<S> {
             .expectations
             .iter()
             .filter(|expectation| expectation.quantifier == Quantifier::Finally);
-        // Probes change the leader, the members and the log, which `final_checks` must not see.
+        // Probes change the leader, the members and the log, which `finally` conditions must not see.
         if is_last_stage {
             self.probes.finally_results = final_checks
                 .map(|expectation| (expectation.index, self.condition_result(expectation)))
@@ -107,15 +107,18 @@ impl<S: System> World<S> {
                 .or_else(|| self.change_probe(since).map(Probe::Change))
                 .or_else(|| self.transfer_probe(since, leader).map(Probe::Transfer));
         }
+        // This probe crashes a node, which could hide a stall from a later stage.
         if is_last_stage {
             probe = probe.or_else(|| self.catch_up_probe().map(Probe::CatchUp));
         }
         let Some(probe) = probe else {
+            // Report what was left unchecked, so that the run does not silently pass.
             if is_last_stage && let Some(kind) = self.unprobed_request(term) {
                 self.probes.omit(kind);
             }
             return false;
         };
+        // Saved so that the probes' own requests do not appear in the scenario's counts.
         self.probes.admin_counts.get_or_insert(self.environment.counters.admin_counts);
         self.probes.active = Some((probe, self.new_attempts(leader)));
         self.poll_after(0);
@@ -140,8 +143,8 @@ impl<S: System> World<S> {
         .find_map(|(kind, is_unfinished)| is_unfinished.then_some(kind))
     }
 
-    /// Requests use messages that only the system knows, so any standing fault of a link or a clock might
-    /// prevent them.
+    /// Returns false if a link or clock has a permanent fault. Requests may use messages that only the
+    /// system knows, so any such fault might block them.
     fn can_probe_requests(&self) -> bool {
         let PermanentFaults { cuts, interceptions, drifting, .. } =
             PermanentFaults::from_follow_ups(&self.timeline.permanent);
@@ -155,6 +158,7 @@ impl<S: System> World<S> {
 
     /// Advances the active probe, if that is due.
     pub(crate) fn poll_probe(&mut self) {
+        // Earlier stages may have left `PhaseEnd` events in the queue, which are not polls of this probe.
         let is_due = self.environment.now >= self.probes.next_poll;
         let Some((mut probe, mut attempts)) = self.probes.active.take_if(|_| is_due) else { return };
         let status = match &mut probe {

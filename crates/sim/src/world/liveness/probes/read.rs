@@ -33,6 +33,7 @@ impl<S: System> World<S> {
         let node = probe.node;
         let members = self.membership.committed.members();
         let is_member = members.all_nodes() & node.bit() != 0;
+        // A node that has been removed from the cluster owes no response.
         if !is_member || self.environment.clients.reads.unanswered(node).is_none() {
             return ProbeStatus::Finished;
         }
@@ -51,6 +52,7 @@ impl<S: System> World<S> {
             if let Some(request) = probe.request {
                 environment.record_client(RecordKind::AskedAgain, node, request.command);
             }
+            // Every attempt resends the same read, so a late response to an earlier one counts too.
             let request = *probe.request.get_or_insert_with(|| {
                 let operation =
                     environment.clients.start_read_probe(node, environment.now, &environment.keys);

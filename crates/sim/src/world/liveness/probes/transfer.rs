@@ -23,8 +23,10 @@ impl<S: System> World<S> {
     pub(super) fn transfer_probe(&mut self, since: Term, leader: NodeId) -> Option<TransferProbe> {
         let (target, _) = self.requests.unfinished_transfer.filter(|(_, term)| *term >= since)?;
         let duration = self.environment.mean_round_trip().saturating_mul(ROUND_TRIPS);
+        // On a network this slow, even a correct leader would abort every transfer.
         let is_feasible = duration <= self.plan.timing.election_timeout_min;
         let target = self.transfer_target(leader, target.0).filter(|_| is_feasible)?;
+        // Cleared so that the transfer is probed only once.
         self.requests.unfinished_transfer = None;
         let refused = self.environment.counters.admin_counts.transfers.refused;
         Some(TransferProbe { target, refused_before: refused, refused })
@@ -35,6 +37,7 @@ impl<S: System> World<S> {
         let capable_nodes = self.available_with(Ability::Transfer);
         let targets = capable_nodes & self.membership.committed.members().voters & !leader.bit();
         nodes_in_mask(targets)
+            // The wrapping subtraction sorts nodes below `first` last.
             .min_by_key(|node| node.0.wrapping_sub(first))
             .filter(|_| capable_nodes & leader.bit() != 0)
     }
